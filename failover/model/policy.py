@@ -25,6 +25,7 @@ from failover.model.ids import (
     VantageName,
     ZoneName,
 )
+from failover.model.labels import LabelRequirement
 from failover.model.notifier import Notifier
 from failover.model.observation import ProbeKind, Reference
 from failover.model.probe_options import ProbeOptions
@@ -345,6 +346,8 @@ class Workload:
     released: ReleasedWorkload | None = later(None)
     volumes_follow: bool = later(False)
     """Its volumes are shared or replicated between its clusters, so it finds its data in each."""
+    by_selector: bool = later(False)
+    """The policy does not name it: a selector has found it in the clusters."""
 
     def has_single_writer(self, *, by_volume: bool) -> bool:
         """Whether two replicas must never run at once. `by_volume`: it mounts a volume that only one node may write."""
@@ -357,6 +360,25 @@ class Workload:
     def mode(self) -> ReplicaMode:
         """How its replicas are counted, unless it has a single writer."""
         return self.replicas or (self.released.mode if self.released is not None else ReplicaMode.DIVIDED)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WorkloadSelector:
+    """Selects workloads of one kind and namespace. Each gets the rules of `template`, whose name is empty."""
+
+    template: Workload
+    labels: tuple[LabelRequirement, ...] = ()
+
+    @property
+    def clusters(self) -> tuple[ClusterName, ...]:
+        return tuple(rule.cluster for rule in self.template.placement)
+
+    def matches(self, labels: Mapping[str, str]) -> bool:
+        return all(one.is_met_by(labels) for one in self.labels)
+
+    def __str__(self) -> str:
+        ref, labels = self.template.ref, ",".join(map(str, self.labels))
+        return f"{ref.api.plural} in {ref.namespace}" + (f" with {labels}" if labels else "")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -403,6 +425,20 @@ class Application:
     """Whether a user who is limited to this application may take over objects and fields that failover does not manage."""
     awaits_team_push: bool = later(False)
     """It has no manifests until its team pushes them."""
+    selectors: tuple[WorkloadSelector, ...] = later(())
+    """`policy/selection.py` adds the workloads that these find to `workloads`."""
+
+    @property
+    def entries(self) -> tuple[Workload, ...]:
+        """Its workloads and the nameless templates of its selectors: all kinds, namespaces and placements that it may use."""
+        return (*self.workloads, *(one.template for one in self.selectors))
+
+    def entries_at(self, cluster: ClusterName | None) -> tuple[WorkloadRef, ...]:
+        """What it needs permissions for in a cluster, or in any for None. An empty name stands for every name."""
+        if cluster is None:
+            return tuple(one.ref for one in self.entries)
+        selected = (one.template.ref for one in self.selectors if cluster in one.clusters)
+        return (*self.workloads_at(cluster), *selected)
 
     @property
     def beside(self) -> DatabaseName | None:
@@ -419,7 +455,7 @@ class Application:
     @cached_property
     def clusters(self) -> tuple[ClusterName, ...]:
         """Every cluster that it may run or be published in, sorted."""
-        placed = {rule.cluster for workload in self.workloads for rule in workload.placement}
+        placed = {rule.cluster for workload in self.entries for rule in workload.placement}
         return tuple(sorted(placed | {cluster for name in self.dns for cluster in name.clusters}))
 
     def workloads_at(self, cluster: ClusterName) -> tuple[WorkloadRef, ...]:

@@ -78,6 +78,7 @@ from failover.policy.placing import (
     assumed_capacity,
     merge_inherited,
     resolve_placement,
+    selectors_of,
     window_of,
     workloads_of,
 )
@@ -384,6 +385,7 @@ def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[Workloa
         name=ApplicationName(item.document.metadata.name),
         mode=Mode(spec.mode),
         workloads=tuple(workloads),
+        selectors=tuple(one for document in spec.workloads for one in selectors_of(index, document)),
         dns=tuple(name for one in spec.dns for name in _dns(one, placed)),
         floor=spec.floor,
         on_shortage=OnShortage(spec.on_shortage),

@@ -4,6 +4,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field, model_validator
 
+from failover.model.labels import LabelRequirement
 from failover.policy.database_document import DatabaseSpec, DatabaseUseDocument
 from failover.policy.drill_document import DrillSpec
 from failover.policy.fields import (
@@ -24,6 +25,7 @@ from failover.policy.metrics_document import MetricsDocument
 from failover.policy.notifier_document import NotifierSpec
 from failover.policy.probe_document import Probe
 from failover.policy.schedule_document import ScheduleSpec
+from failover.policy.selector_document import LabelSelectorDocument
 from failover.policy.team_document import TeamDocument
 from failover.policy.user_document import UserSpec
 from failover.policy.zone_document import ZoneSpec
@@ -94,12 +96,12 @@ class SpreadDocument(Document):
 
 
 class WorkloadDocument(Document):
-    """One workload, or several workloads that share the same rules."""
+    """Workloads that share the same rules. Without `name` and `names`, the entry selects those that the clusters have in `namespace`."""
 
     kind: Annotated[str, Field(pattern=KIND_PATTERN)] = Field(
         "Deployment",
         description="`Deployment`, `StatefulSet`, `ReplicaSet`, Argo's `Rollout`, or with `apiVersion` any kind that has a "
-        "`scale` subresource.",
+        "`scale` subresource. An entry with neither a kind nor a name selects Deployments and StatefulSets.",
     )
     api_version: Annotated[str, Field(pattern=API_VERSION_PATTERN)] | None = Field(
         None,
@@ -114,8 +116,13 @@ class WorkloadDocument(Document):
         description="For a custom workload kind: the `spec` key that its `scale` subresource sets.",
     )
     namespace: Name = Field(description="Namespace of the object.")
-    name: Name | None = Field(None, description="Name of the object. `name` or `names` is required.")
+    name: Name | None = Field(
+        None, description="Name of the object. An entry that names a workload wins over one that selects it."
+    )
     names: list[Name] = Field([], description="Names of several objects that share these rules.")
+    selector: LabelSelectorDocument | None = Field(
+        None, description="Selects only the workloads with these labels. Not with `name` or `names`."
+    )
     writers: Literal["many", "single"] | None = Field(
         None,
         description="`single`: two replicas must never run at once, so automation never moves the workload. Default: "
@@ -157,6 +164,20 @@ class WorkloadDocument(Document):
         description="Replicas to keep running in fallback clusters (those with a higher "
         "`group`), even when the first group has free capacity.",
     )
+
+    @property
+    def selects(self) -> bool:
+        """Whether it names no workload. An empty `names`, as a template may leave it, selects nothing."""
+        return self.model_fields_set.isdisjoint(("name", "names"))
+
+    @property
+    def kinds(self) -> tuple[str, ...]:
+        both = self.selects and "kind" not in self.model_fields_set
+        return ("Deployment", "StatefulSet") if both else (self.kind,)
+
+    @property
+    def requirements(self) -> tuple[LabelRequirement, ...]:
+        return self.selector.requirements if self.selector is not None else ()
 
 
 class WindowDocument(Document):
@@ -330,7 +351,7 @@ class ApplicationSpec(Document):
     ignore_workloads: list[NamePattern] = Field(
         [],
         max_length=100,
-        description="Workloads in this application's namespaces that stay unprotected on purpose, so `failover status` does not "
+        description="Workloads in this application's namespaces that stay unprotected on purpose: no entry selects them, and `failover status` does not "
         'note them. Each is a name or a pattern with `*`, such as `"preview-*"`.',
     )
     dns: list[DNSDocument] = Field([], description="The application's DNS names.")

@@ -16,6 +16,7 @@ from failover.model.policy import (
     WhenUnsatisfiable,
     Workload,
     WorkloadRef,
+    WorkloadSelector,
     Writers,
 )
 from failover.model.replicas import ReplicaMode
@@ -83,55 +84,67 @@ def needs_several_clusters(document: WorkloadDocument, rules: Iterable[Placement
 
 def workloads_of(index: FleetIndex, document: WorkloadDocument) -> list[Workload]:
     """Compiles an entry of an Application's `workloads` into one `Workload` for each name in the entry."""
-    each = document.replicas == "each"
-    default = Writers.SINGLE if document.kind == "StatefulSet" and not each else Writers.MANY
-    rules = resolve_placement(index, document).rules
+    return [_workload(index, document, ref) for ref in refs_of(document)]
+
+
+def selectors_of(index: FleetIndex, document: WorkloadDocument) -> list[WorkloadSelector]:
+    """Compiles an entry without a name into one selector for each of its kinds."""
     return [
-        Workload(
-            ref=ref,
-            placement=rules,
-            writers=Writers(document.writers) if document.writers else default,
-            writers_said=document.writers is not None or each or needs_several_clusters(document, rules),
-            replicas=ReplicaMode(document.replicas) if document.replicas else None,
-            volumes_follow=document.volumes != "local",
-            requests=requests_of(document.requests),
-            spread=tuple(
-                Spread(
-                    over=DomainKind(one.over),
-                    at_least=one.at_least,
-                    at_most_percent=one.at_most,
-                    when=WhenUnsatisfiable(one.when_unsatisfiable),
-                )
-                for one in document.spread
-            ),
-            strategy=Strategy(document.strategy),
-            standby=document.standby,
+        WorkloadSelector(
+            template=_workload(index, document, _ref(document, kind, "")), labels=document.requirements
         )
-        for ref in refs_of(document)
+        for kind in (document.kinds if document.selects else ())
     ]
+
+
+def _workload(index: FleetIndex, document: WorkloadDocument, ref: WorkloadRef) -> Workload:
+    """Rules that need several clusters imply `writers: many` only for a workload that the author has named."""
+    rules, named = resolve_placement(index, document).rules, bool(ref.name)
+    each = named and document.replicas == "each"
+    default = Writers.SINGLE if ref.object_kind == "StatefulSet" and not each else Writers.MANY
+    return Workload(
+        ref=ref,
+        placement=rules,
+        writers=Writers(document.writers) if document.writers else default,
+        writers_said=document.writers is not None
+        or each
+        or (named and needs_several_clusters(document, rules)),
+        replicas=ReplicaMode(document.replicas) if document.replicas else None,
+        volumes_follow=document.volumes != "local",
+        requests=requests_of(document.requests),
+        spread=tuple(
+            Spread(
+                over=DomainKind(one.over),
+                at_least=one.at_least,
+                at_most_percent=one.at_most,
+                when=WhenUnsatisfiable(one.when_unsatisfiable),
+            )
+            for one in document.spread
+        ),
+        strategy=Strategy(document.strategy),
+        standby=document.standby,
+        by_selector=not named,
+    )
 
 
 def refs_of(document: WorkloadDocument) -> list[WorkloadRef]:
     """The workloads that an entry names."""
+    return [_ref(document, document.kind, name) for name in (document.name, *document.names) if name]
+
+
+def _ref(document: WorkloadDocument, kind: str, name: str) -> WorkloadRef:
     group, _, version = (document.api_version or "").partition("/")
-    usual = DEFAULT_KINDS.get(document.kind)
+    usual = DEFAULT_KINDS.get(kind)
     custom = WorkloadKind(
         group=group,
         version=version,
-        plural=document.plural or guessed_plural(document.kind),
+        plural=document.plural or guessed_plural(kind),
         field=document.replicas_field,
     )
     is_usual = usual is not None and group in ("", usual.group)
-    return [
-        WorkloadRef(
-            object_kind=document.kind,
-            namespace=document.namespace,
-            name=name,
-            custom=None if is_usual else custom,
-        )
-        for name in (document.name, *document.names)
-        if name
-    ]
+    return WorkloadRef(
+        object_kind=kind, namespace=document.namespace, name=name, custom=None if is_usual else custom
+    )
 
 
 def requests_of(amounts: Mapping[str, Decimal]) -> Resources | None:

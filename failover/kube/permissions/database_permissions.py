@@ -54,10 +54,6 @@ def restart_permissions(policy: Policy, cluster: ClusterName | None) -> list[Rba
         ("patch", ref.api.group, ref.api.plural, "", ref.namespace, ref.name)
         for application in policy.applications
         if any(use.restart for use in application.databases)
-        for ref in (
-            [one.ref for one in application.workloads]
-            if cluster is None
-            else application.workloads_at(cluster)
-        )
+        for ref in application.entries_at(cluster)
         if ref.can_restart
     ]

@@ -56,11 +56,7 @@ def manifest(
     there, instead of all. `manifests`: objects that failover creates, changes and deletes. `list_all`: allow listing every
     kind, so that failover can check that a namespace is empty before deleting it.
     """
-    refs = [
-        ref
-        for app in policy.applications
-        for ref in ([item.ref for item in app.workloads] if cluster is None else app.workloads_at(cluster))
-    ]
+    refs = [ref for app in policy.applications for ref in app.entries_at(cluster)]
     subject: dict[str, Any] = (
         {"kind": "User", "name": user, "apiGroup": GROUP}
         if user
@@ -178,7 +174,7 @@ def cluster_specific_namespaces(policy: Policy) -> dict[str, tuple[ClusterName, 
     """Namespaces of workloads and databases that not every cluster may run, with the clusters that need them."""
     found: dict[str, set[ClusterName]] = {}
     for app in policy.applications:
-        for workload in app.workloads:
+        for workload in app.entries:
             found.setdefault(workload.ref.namespace, set()).update(
                 rule.cluster for rule in workload.placement
             )
@@ -247,14 +243,17 @@ def role(
 
 
 def _named_rules(permissions: Iterable[RbacPermission]) -> list[dict[str, Any]]:
-    """One rule for the objects of a kind that have the same verbs."""
+    """One rule for the objects of a kind that have the same verbs. An empty name stands for all objects."""
     verbs: dict[tuple[str, str, str], dict[str, None]] = {}
     for verb, group, resource, subresource, _, name in permissions:
         verbs.setdefault((group, f"{resource}/{subresource}".rstrip("/"), name), {})[verb] = None
     names: dict[tuple[str, str, tuple[str, ...]], list[str]] = {}
     for (group, resource, name), some in verbs.items():
         names.setdefault((group, resource, tuple(some)), []).append(name)
-    return [_rule(group, [resource], list(some), named) for (group, resource, some), named in names.items()]
+    return [
+        _rule(group, [resource], list(some), None if "" in named else named)
+        for (group, resource, some), named in names.items()
+    ]
 
 
 def _fence_permissions(subject: dict[str, Any]) -> list[dict[str, Any]]:

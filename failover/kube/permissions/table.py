@@ -61,7 +61,7 @@ FENCE_PERMISSION = PermissionRow("", "configmaps", required="get patch", names=(
 
 
 def workload_permission_rows(refs: Sequence[WorkloadRef]) -> Iterator[PermissionRow]:
-    """The rows for the workloads of one namespace."""
+    """The rows for the workloads of one namespace. An empty name, which a selector has, stands for every name."""
     if not refs:
         return
     for group in sorted({ref.api.group for ref in refs}):
@@ -70,7 +70,9 @@ def workload_permission_rows(refs: Sequence[WorkloadRef]) -> Iterator[Permission
         yield PermissionRow(group, " ".join(plurals), required="get list", optional="watch", otherwise=polls)
         for plural in plurals:
             names = sorted(ref.name for ref in refs if (ref.api.group, ref.api.plural) == (group, plural))
-            yield PermissionRow(group, f"{plural}/scale", required="patch", names=tuple(names))
+            yield PermissionRow(
+                group, f"{plural}/scale", required="patch", names=() if "" in names else tuple(names)
+            )
     if any(ref.is_rollout for ref in refs):  # for the template of a `workloadRef`
         yield PermissionRow("apps", "deployments", optional="get")
     yield PermissionRow("autoscaling", "horizontalpodautoscalers", required="get list patch")

@@ -17,6 +17,7 @@ from failover.policy.lint.name_endpoints import check_name_endpoints
 from failover.policy.lint.paths import check_ca_bundle
 from failover.policy.lint.placement import check_placement, check_survives
 from failover.policy.lint.probes import check_probe
+from failover.policy.lint.selectors import check_selectors
 from failover.policy.lint.windows import check_windows
 
 
@@ -27,6 +28,7 @@ def check_applications(items: Sequence[Parsed], known: KnownNames) -> Iterator[P
     workloads: dict[tuple[str, str, str], str] = {}
     bundles: dict[str, str] = {}
     yield from check_name_endpoints(items, known)
+    yield from check_selectors(items)
     for item in items:
         yield from _check_auto_fences(item, known)
         for number, one in enumerate(item.document.spec.workloads):
@@ -94,8 +96,6 @@ def _check_workload(
     """Checks entry `number` of `workloads`. `seen` maps each workload checked so far to its application, and is updated."""
     path = ("spec", "workloads", number)
     owner = item.document.metadata.name
-    if not one.name and not one.names:
-        yield item.marked.problem(path, "name is missing")
     for name in [*([one.name] if one.name else []), *one.names]:
         key = (one.kind, one.namespace, name)
         if key in seen:
