@@ -1,5 +1,6 @@
 """Describes delivery tools, such as Argo CD and Flux, that also set replica counts and would undo the scaling of a failover."""
 
+from collections.abc import Collection
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
@@ -57,8 +58,11 @@ def reverts_limits(inventory: "ClusterInventory", state: "WorkloadState") -> Del
     return None if inventory.holds.can_hold(hold_name(state.ref, scaler.name)) else scaler.delivery
 
 
-def would_be_reverted(inventory: "ClusterInventory", state: "WorkloadState") -> Delivery | None:
+def would_be_reverted(
+    inventory: "ClusterInventory", state: "WorkloadState", ignoring: Collection[Tool] = ()
+) -> Delivery | None:
     """The tool that would undo a failover's scaling of this workload. That is certain only if its evidence is `NAMED`, and the
-    cluster's ability to hold counts is not `UNKNOWN`.
+    cluster's ability to hold counts is not `UNKNOWN`. `ignoring`: tools that the policy declares to leave counts alone.
     """
-    return reverts_replicas(inventory, state) or reverts_limits(inventory, state)
+    found = (reverts_replicas(inventory, state), reverts_limits(inventory, state))
+    return next((one for one in found if one is not None and one.tool not in ignoring), None)
