@@ -7,6 +7,7 @@ which is left out of the JSON while it has that value.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from enum import StrEnum
 from functools import cached_property
 
@@ -15,6 +16,7 @@ from failover.model.cron_jobs import CronJobState
 from failover.model.delivery import Delivery
 from failover.model.holds import NO_HOLDS, ReplicaHolds
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.images import Images
 from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.policy import WorkloadRef
 from failover.model.resources import NOTHING, ONE_POD, Resources, first_fit, minus, replicas_that_fit, total
@@ -151,6 +153,23 @@ class WorkloadState:
     """A required scheduling rule of the pods, such as `podAffinity`, that failover ignores when it computes where replicas fit."""
     admission_adds_rules: bool = later(False)
     """Its newest pod has a node selector, a node affinity or an anti-affinity that its template lacks."""
+    images: Images = later(())
+    template_written_at: datetime | None = later(None, compare=False)
+    """The last write by a field manager of the pod template. The images are at least this old."""
+
+    @property
+    def has_old_pods(self) -> bool:
+        """Whether pods of an earlier template are known to run."""
+        return bool(self.ready) and (
+            self.unpromoted or (self.updated is not None and self.updated < self.pods)
+        )
+
+    @property
+    def runs_images(self) -> bool:
+        """Whether a replica is ready, and all pods have the template's `images`."""
+        if not (self.settled and self.wanted and self.ready) or self.has_old_pods:
+            return False
+        return self.updated is not None or self.rollout.progress is Progress.READY
 
     @property
     def rollout(self) -> Readiness:

@@ -19,6 +19,7 @@ from failover.model.ids import (
     VantageName,
     ZoneName,
 )
+from failover.model.image_history import ImageHistories
 from failover.model.inventory import ClusterInventory, Demand
 from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Release
 from failover.model.plan import Plan
@@ -135,6 +136,7 @@ class Snapshot:
     former_ttls: Mapping[tuple[ZoneName, str, str], int] = field(default_factory=dict)
     """By zone, name and type: the TTL that a move has replaced with the policy's."""
     other_versions: Mapping[tuple[ClusterName, ApplicationName], OtherVersion] = field(default_factory=dict)
+    images: ImageHistories = field(default_factory=dict)
     changed_at: Mapping[ApplicationName, datetime] = field(default_factory=dict)
     """The end of each application's last run, where inventories may be older than that."""
     owned: frozenset[OwnedName] = frozenset()

@@ -18,6 +18,7 @@ from failover.controller.state.created_objects import without_created
 from failover.controller.state.cron_jobs import forget_outdated
 from failover.controller.state.databases import DatabaseWatch
 from failover.controller.state.demand import DemandTracker
+from failover.controller.state.images import Away, ImageTracker
 from failover.controller.state.kept_counts import KeptCounts
 from failover.controller.state.leadership import Leadership
 from failover.controller.state.name_samples import NameSamples
@@ -46,6 +47,7 @@ from failover.model.baseline_records import Spares
 from failover.model.errors import Conflict, StoreError
 from failover.model.fitness import LiveControllerState
 from failover.model.ids import ApplicationName, ClusterName, Domain, Epoch, RunId, StepId, Subject
+from failover.model.image_history import ImageHistories
 from failover.model.journal import ClockJumped, Entry, JournalEntry, LeaderChanged, Run, RunState
 from failover.model.objects import ClusterObjects, ObjectRef
 from failover.model.observation import ProbeDefinition
@@ -88,6 +90,7 @@ class Context:
     deciding: bool = False
     """True while automation plans a failover. Pre-scaling pauses, since the plan would miss its changes."""
     releases: Releases = field(default_factory=Releases)
+    images: ImageTracker = field(default_factory=ImageTracker)
     seen_objects: dict[ClusterName, ClusterObjects] = field(default_factory=dict)
     """The latest object inventory of each cluster that lacks some deployed objects."""
     live_digests: LiveDigests = field(default_factory=dict)
@@ -399,6 +402,18 @@ class Context:
         """Count the replicas that clients need by the latest inventories."""
         self.demand.note(policy, self.observed.inventories, self.history.moves, self.now())
         self.releases.unpromoted = unpromoted(policy, self.observed.inventories)
+        self.note_images()
+
+    def note_images(self) -> ImageHistories:
+        """Updates the image histories from the latest inventories, and returns them."""
+        self.images.note(self.policy, self.observed.inventories.values(), self._kept_away, self.now())
+        return dict(self.images.histories)
+
+    def _kept_away(self) -> Away:
+        history = self.history
+        return history.away.union(
+            (one.cluster, one.application) for one in history.suspensions.values() if one.active
+        )
 
     def snapshot(self, judgement: Judgement | None = None) -> Snapshot:
         """Everything that the planner needs, frozen."""
@@ -420,6 +435,7 @@ class Context:
             written=history.written,
             former_ttls=history.former_ttls,
             other_versions=self.other_versions(),
+            images=self.note_images(),
             owned=self.journal.owned,
             busy=self.busy(),
             away=history.away,

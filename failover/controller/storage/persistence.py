@@ -8,7 +8,7 @@ there, is saved too.
 import asyncio
 import hashlib
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -18,6 +18,7 @@ from typing import Any
 from failover.controller.pace import Pace
 from failover.controller.state.context import Context
 from failover.controller.state.databases import DATABASES_KEY
+from failover.controller.state.images import IMAGES_KEY
 from failover.controller.status.document import STATUS_KEY
 from failover.controller.status.incident_log import INCIDENTS_KEY, IncidentLog
 from failover.health import DurableHealth, durable, restore
@@ -83,6 +84,8 @@ class StatePersistence:
         self._written: dict[str, bytes] = {}
         """By key: a hash of the stored text. The texts themselves are large in a large fleet."""
         self._saved_at: dict[ClusterName, float] = {}
+        self._saved_images: dict[ClusterName, object] = {}
+        self._images_epoch: int | None = None
         self._ledger_at: dict[ClusterName, float] = {}
         self._last: dict[str, float] = {}
         self._only_urgent = False
@@ -103,6 +106,7 @@ class StatePersistence:
         await self.load_identities()
         await self.load_incidents()
         await self._load_inventories()
+        await self._load_images(context.observed.inventories)
         if kept := await self._read(DATABASES_KEY):
             context.databases.restore(kept, context.now())
         context.add_later_scales()
@@ -174,6 +178,13 @@ class StatePersistence:
             age_s = max(0.0, (now.wall - kept.taken_at).total_seconds())
             seen = replace(kept.inventory, taken_mono=now.mono - age_s)
             self._context.observed.inventories.setdefault(entry.name, seen)
+
+    async def _load_images(self, clusters: Iterable[ClusterName]) -> None:
+        """Takes over the image histories that another process has stored since this one last read or wrote them."""
+        for name in list(clusters):
+            known = self._written.get(IMAGES_KEY + name)
+            if (text := await self._read(IMAGES_KEY + name)) and _digest(text) != known:
+                self._context.images.restore(name, text)
 
     # -- saving --------------------------------------------------------------------------------------------------------
 
@@ -324,6 +335,19 @@ class StatePersistence:
                 taken_at=now.wall_of(seen.taken_mono), inventory=replace(seen, taken_mono=0.0)
             )
             await self._write(INVENTORY_KEY + name, canonical_json(kept))
+        await self._save_images()
+
+    async def _save_images(self) -> None:
+        """A new leader first loads its predecessor's histories. It does so here, because no failover must wait for them."""
+        context = self._context
+        if self._images_epoch != (epoch := context.leadership.epoch):
+            await self._load_images(context.policy.fleet.region_of)
+            self._images_epoch = epoch
+        for name, histories in context.note_images().items():
+            if self._saved_images.get(name) is not histories and name in context.images.histories:
+                await self._write(IMAGES_KEY + name, text := context.images.dump(name))
+                if self._written.get(IMAGES_KEY + name) == _digest(text):
+                    self._saved_images[name] = histories
 
     async def _save_ledger(self) -> None:
         """Saves up to `LEDGERS_MAX` changed ledgers, starting with those that have waited longest."""

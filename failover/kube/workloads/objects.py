@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import replace
+from datetime import datetime
 from typing import Any
 
 from failover.kube.apply.ready_rules import readiness_of
@@ -10,6 +11,7 @@ from failover.kube.workloads import argo_rollouts as argo
 from failover.kube.workloads import scaled_objects as keda
 from failover.kube.workloads.delivery import delivery_of
 from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
+from failover.model.images import Images
 from failover.model.inventory import PROGRESS_DEADLINE_S, RESTARTED_FOR, Autoscaler, WorkloadState
 from failover.model.objects import Progress, Readiness, object_of
 from failover.model.policy import WorkloadRef
@@ -96,6 +98,8 @@ def workload_state(
         updated=int(status.get("updatedReplicas") or 0) if ref.can_restart and not ref.is_rollout else None,
         progress_deadline_s=float(spec.get("progressDeadlineSeconds") or PROGRESS_DEADLINE_S),
         readiness=readiness_of(object_of(ref), item),
+        images=images_of(template),
+        template_written_at=_template_written_at(metadata),
     )
     if ref.is_rollout:
         return _as_rollout(state, item)
@@ -109,6 +113,24 @@ def pod_template(item: dict[str, Any]) -> dict[str, Any]:
         item.get("apiVersion", "apps/v1") == "apps/v1" or _has_containers(found)
     )
     return found if usual and found is not None else {}
+
+
+def images_of(template: dict[str, Any]) -> Images:
+    pod = template.get("spec") or {}
+    containers = (*(pod.get("containers") or ()), *(pod.get("initContainers") or ()))
+    return tuple((str(one.get("name", "")), str(one["image"])) for one in containers if one.get("image"))
+
+
+def _template_written_at(metadata: dict[str, Any]) -> datetime | None:
+    times = [
+        str(entry.get("time"))
+        for entry in metadata.get("managedFields") or ()
+        if "f:template" in ((entry.get("fieldsV1") or {}).get("f:spec") or {})
+    ]
+    try:
+        return max(map(datetime.fromisoformat, times), default=None)
+    except ValueError:
+        return None
 
 
 def _has_containers(template: dict[str, Any]) -> bool:

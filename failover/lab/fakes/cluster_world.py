@@ -87,6 +87,7 @@ class ClusterWorld:
             "autoscaler": workload.autoscaler,
             "managers": workload.managers,
             "single_writer": workload.single_writer,
+            "images": workload.images,
             "claims": workload.claims,
             "restarted_for": workload.restarted_for,
             "stopping": sum([count for _, count in workload.stopping]),

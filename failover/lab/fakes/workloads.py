@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from failover.model.ids import ClusterName
+from failover.model.images import Images
 from failover.model.inventory import Autoscaler, Resources
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
@@ -33,6 +34,7 @@ class InMemoryWorkload:
     longest_start_s: float | None = None
     claims: tuple[str, ...] = ()
     restarted_for: str = ""
+    images: Images = ()
 
     @property
     def placed(self) -> int:

@@ -1,0 +1,70 @@
+"""Compares container images across clusters, and finds the region of their registry.
+
+Regions often pull one release from different registries or mirrors, so the host and the path before the image's name do not count.
+"""
+
+import re
+from dataclasses import dataclass
+from functools import lru_cache
+
+Images = tuple[tuple[str, str], ...]
+"""The name and image of each container of a pod template, including init containers. Empty if unknown."""
+
+DIGEST_SHOWN = len("sha256:") + 12
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ContainerImage:
+    """`registry/path/name:tag@digest`. A part that the reference omits is ""."""
+
+    registry: str
+    name: str
+    tag: str
+    digest: str
+
+    def __str__(self) -> str:
+        tag, digest = self.tag and f":{self.tag}", self.digest and f"@{self.digest[:DIGEST_SHOWN]}"
+        return f"{self.name}{tag}{digest}"
+
+    def differs_from(self, other: "ContainerImage") -> bool:
+        """Whether the two are known to be different releases. A tag alone cannot be compared with a digest alone."""
+        if self.digest and other.digest:
+            return self.digest != other.digest
+        return bool(self.tag and other.tag) and self.tag != other.tag
+
+
+@lru_cache(maxsize=4096)
+def parse_container_image(text: str) -> ContainerImage:
+    rest, _, digest = text.partition("@")
+    first, slash, _ = rest.partition("/")
+    name, _, tag = rest.rpartition("/")[2].partition(":")
+    is_host = slash and ("." in first or ":" in first or first == "localhost")
+    return ContainerImage(
+        registry=first if is_host else "", name=name, tag=tag or ("" if digest else "latest"), digest=digest
+    )
+
+
+def differing_image(ours: Images, theirs: Images) -> tuple[ContainerImage, ContainerImage] | None:
+    """The first pair of images that are known to differ.
+
+    Containers are paired by name, or else by their image's name. A sidecar that only one side has is no difference.
+    """
+    if ours == theirs:
+        return None
+    others = {container: parse_container_image(image) for container, image in theirs}
+    renamed = {image.name: image for container, image in others.items() if container not in dict(ours)}
+    for container, text in ours:
+        image = parse_container_image(text)
+        other = others.get(container) or renamed.get(image.name)
+        if other is not None and image.differs_from(other):
+            return image, other
+    return None
+
+
+@lru_cache(maxsize=4096)
+def is_registry_in(registry: str, region: str) -> bool:
+    """Whether the host has the region as a label of its own, like those of Amazon ECR and Google Artifact Registry."""
+    return (
+        re.search(rf"(^|\.){re.escape(region.lower())}(\.[^.]+\.|-docker\.pkg\.dev$)", registry.lower())
+        is not None
+    )
