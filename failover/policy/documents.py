@@ -207,7 +207,7 @@ class DNSDocument(Document):
     )
     zone: Name | None = Field(
         None,
-        description="Name of the DNSZone document whose zone contains this DNS name. `zone` or `zones` is required.",
+        description="Name of the DNSZone document whose zone contains this DNS name. Default: the most specific one. A name in no zone is an error; in mode `observe` or `recommend` it is a warning, and the name is not managed.",
     )
     zones: list[Name] = Field(
         [], description="Names of the DNSZone documents, if several providers serve the zone."

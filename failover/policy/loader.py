@@ -19,6 +19,7 @@ from failover.model.policy import Policy, WorkloadRef
 from failover.model.reasons import Problem
 from failover.model.text import one_line
 from failover.policy.compile import Parsed, compile_fleet, compile_policy, documents_of
+from failover.policy.default_zones import with_default_zones
 from failover.policy.documents import ApplicationDocument, FleetDocument
 from failover.policy.files import (
     YAML_SUFFIXES,
@@ -170,7 +171,7 @@ def _add_teams(
     """Adds the teams' manifests to `found`, and returns the documents with the teams' fields. Raises PolicyError."""
     teams = teams_of(parsed, read.pushes)
     if merged := {id(team.platform): team.merged for team in teams if team.push}:
-        parsed = [merged.get(id(item), item) for item in parsed]
+        parsed = with_default_zones([merged.get(id(item), item) for item in parsed])
         checked = _limit_problems(check_all(parsed, vantages_follow=read.vantages_follow))
         if problems := [problem for problem in checked if not problem.warning]:
             raise _policy_error(problems, place)
@@ -201,7 +202,7 @@ def _check_documents(
     read: ReadDocuments, place: Path
 ) -> tuple[list[Parsed], set[Problem], tuple[Problem, ...]]:
     """Merges Cluster documents into the Fleet, checks all documents together, and returns (documents, errors, warnings)."""
-    parsed = with_joined_clusters(read.parsed)
+    parsed = with_default_zones(with_joined_clusters(read.parsed))
     found = _limit_problems(check_all(parsed, read.broken, vantages_follow=read.vantages_follow))
     echoes = {
         echo for marked in (*(item.marked for item in read.parsed), *read.broken) for echo in marked.echoes

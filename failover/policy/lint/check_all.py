@@ -18,6 +18,7 @@ from failover.policy.documents import (
 )
 from failover.policy.lint.applications import check_applications
 from failover.policy.lint.databases import check_databases
+from failover.policy.lint.dns_names import check_names_without_zone
 from failover.policy.lint.drills import check_drills
 from failover.policy.lint.fleet import check_fleet
 from failover.policy.lint.guards import check_guards
@@ -78,6 +79,7 @@ def check_all(
             yield from check_metrics(fleet, applications, known)
     yield from check_zones(zones)
     yield from check_applications(applications, known)
+    yield from check_names_without_zone(applications, known)
     yield from check_secret_names(parsed)
     yield from check_teams(applications)
     yield from check_route53_health_checks(zones, applications, known)

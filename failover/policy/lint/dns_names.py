@@ -3,7 +3,7 @@
 A "steered" DNS name (`steer`) uses existing routing records that another tool owns.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import chain
 from typing import Any
@@ -22,6 +22,7 @@ from failover.model.records import (
     label_of,
 )
 from failover.model.scratch_names import SCRATCH, is_scratch
+from failover.model.text import join_abbreviated
 from failover.policy.compile import Parsed, identifiers_of, zones_of
 from failover.policy.lint.known_names import KnownNames
 from failover.policy.lint.name_endpoints import publishable_clusters
@@ -91,6 +92,39 @@ def check_dns_name(
     yield from _check_published_standby(item, path, one, known)
 
 
+def check_names_without_zone(items: Sequence[Parsed], known: KnownNames) -> Iterator[Problem]:
+    """An application as `init` drafts it may wait for its zone, and all such names share one warning. Other applications may not."""
+    if not known.all_zones or not all(known.zones.values()):
+        return
+    waiting = []
+    for item in items:
+        spec = item.document.spec
+        is_draft = spec.mode in ("observe", "recommend") and spec.rto is None and spec.team is None
+        for number, one in enumerate(spec.dns):
+            if zones_of(one):
+                continue
+            path = ("spec", "dns", number)
+            if switches := [
+                zone for zone, apex in known.zones.items() if _is_in_zone(absolute_name(one.name), apex)
+            ]:
+                yield item.marked.problem(
+                    path, f"zone is missing: a switch such as {switches[0]} is never the default"
+                )
+            elif is_draft:
+                waiting.append((item, path, one.name))
+            else:
+                yield item.marked.problem(
+                    path, f"no DNSZone contains {one.name}: add one, or remove this name"
+                )
+    if waiting:
+        item, path, _ = waiting[0]
+        sentence = (
+            f"no DNSZone contains {join_abbreviated((name for _, _, name in waiting), 3)}, so no failover "
+            "or drain would move those clients: add the zone (docs/guides/dns.md)"
+        )
+        yield item.marked.problem(path, sentence, warning=True)
+
+
 def _check_published_standby(
     item: Parsed, path: tuple[str | int, ...], one: Any, known: KnownNames
 ) -> Iterator[Problem]:
@@ -156,8 +190,6 @@ def _check_zones(item: Parsed, path: tuple[str | int, ...], one: Any, known: Kno
     written = zones_of(one)
     if one.zone is not None and one.zones:
         yield item.marked.problem((*path, "zones"), "set either `zone` or `zones`, not both")
-    if not written:
-        yield item.marked.problem(path, "zone is missing")
     for at, zone in enumerate(written):
         here = (*path, "zone") if one.zone is not None else (*path, "zones", at)
         if zone in written[:at]:
