@@ -29,6 +29,7 @@ from failover.kube.fence_copies import read_copy, write_copy
 from failover.kube.permissions.permission_checks import FenceProof, check_permissions, prove_fence
 from failover.kube.reading.follower import Follower
 from failover.kube.reading.inventory import assemble
+from failover.kube.reading.listings import WorkloadLister
 from failover.kube.reading.neighbours import sibling_workloads
 from failover.kube.reading.reader import Reader
 from failover.kube.reading.stream import NEVER
@@ -54,6 +55,7 @@ from failover.model.errors import (
 from failover.model.fence_copies import CopyKey
 from failover.model.ids import ApplicationName, ClusterName, Epoch
 from failover.model.inventory import RESTARTED_FOR, ClusterInventory, PermissionProblem, WorkloadState
+from failover.model.listings import WorkloadListing
 from failover.model.malformed import why_malformed
 from failover.model.objects import (
     Listing,
@@ -118,6 +120,7 @@ class KubeCluster:
             self._transport, self._objects.discovery, self._reader.read_metadata, self._send
         )
         self._cron_jobs = CronJobs(self._transport, self._reader.read_metadata, self._send)
+        self._lister = WorkloadLister(self._reader, self.name)
         self._identified: dict[Epoch, str] = {}
         self._seen: dict[WorkloadRef, WorkloadState] = {}
         self._scaled_uids: dict[WorkloadRef, str] = {}
@@ -165,6 +168,9 @@ class KubeCluster:
             self.name, uid, workloads, tables, await self._reader.read_other_parts(workloads), now
         )
         return replace(seen, workloads=await self._add_claims_and_cache(seen.workloads))
+
+    async def list_workloads(self, kinds: Sequence[WorkloadRef]) -> tuple[WorkloadListing, ...]:
+        return await self._lister.listings(kinds)
 
     async def sibling_workloads(
         self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()

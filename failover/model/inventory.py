@@ -17,6 +17,7 @@ from failover.model.delivery import Delivery
 from failover.model.holds import NO_HOLDS, ReplicaHolds
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.images import Images
+from failover.model.listings import WorkloadListing
 from failover.model.objects import ObjectRef, Progress, Readiness
 from failover.model.policy import WorkloadRef
 from failover.model.resources import NOTHING, ONE_POD, Resources, first_fit, minus, replicas_that_fit, total
@@ -298,6 +299,23 @@ class ClusterInventory:
     cron_jobs: tuple[CronJobState, ...] = later(())
     """The CronJobs that must run in only one cluster of the fleet, as far as they could be read."""
     holds: ReplicaHolds = later(NO_HOLDS)
+    listings: tuple[WorkloadListing, ...] = later(())
+
+    def listing(self, kind: str, namespace: str) -> WorkloadListing | None:
+        return self._listings.get((kind, namespace))
+
+    def lists_without(self, ref: WorkloadRef) -> bool:
+        """Whether the workload's namespace was listed for a selector, and did not have it."""
+        found = self.listing(ref.object_kind, ref.namespace)
+        return found is not None and not found.error and ref.name not in found.names
+
+    def predates(self, ref: WorkloadRef) -> bool:
+        """Whether a selector found the workload only after this inventory, in another cluster."""
+        return self.workload(ref) is None and self.lists_without(ref)
+
+    @cached_property
+    def _listings(self) -> Mapping[tuple[str, str], WorkloadListing]:
+        return {(one.object_kind, one.namespace): one for one in self.listings}
 
     def cron_job(self, ref: ObjectRef) -> CronJobState | None:
         return next((one for one in self.cron_jobs if one.ref == ref), None)

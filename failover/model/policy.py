@@ -348,6 +348,8 @@ class Workload:
     """Its volumes are shared or replicated between its clusters, so it finds its data in each."""
     by_selector: bool = later(False)
     """The policy does not name it: a selector has found it in the clusters."""
+    assumed: tuple[tuple[ClusterName, int], ...] = later(())
+    """Its assumed baseline in each cluster that was lost before the workload appeared."""
 
     def has_single_writer(self, *, by_volume: bool) -> bool:
         """Whether two replicas must never run at once. `by_volume`: it mounts a volume that only one node may write."""
@@ -379,6 +381,14 @@ class WorkloadSelector:
     def __str__(self) -> str:
         ref, labels = self.template.ref, ",".join(map(str, self.labels))
         return f"{ref.api.plural} in {ref.namespace}" + (f" with {labels}" if labels else "")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SelectionGap:
+    """Why selectors may have missed workloads that an application needs. `cluster`: only there."""
+
+    sentence: str
+    cluster: ClusterName | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -427,6 +437,7 @@ class Application:
     """It has no manifests until its team pushes them."""
     selectors: tuple[WorkloadSelector, ...] = later(())
     """`policy/selection.py` adds the workloads that these find to `workloads`."""
+    selection_gaps: tuple[SelectionGap, ...] = later(())
 
     @property
     def entries(self) -> tuple[Workload, ...]:
@@ -485,6 +496,10 @@ class Policy:
     users: tuple[User, ...] = later(())
     databases: tuple[Database, ...] = later(())
     drills: tuple[Drill, ...] = later(())
+
+    @property
+    def has_selectors(self) -> bool:
+        return any(one.selectors for one in self.applications)
 
     @property
     def measures_clients(self) -> bool:

@@ -25,6 +25,7 @@ from failover.model.hosts import HostAnswer
 from failover.model.ids import ApplicationName, ClusterName, Epoch, ZoneName
 from failover.model.inventory import ClusterInventory, PermissionProblem, WorkloadState
 from failover.model.journal import Entry, JournalEntry
+from failover.model.listings import WorkloadListing
 from failover.model.members import Fallback
 from failover.model.notifier import Message, Notifier
 from failover.model.objects import (
@@ -131,6 +132,13 @@ class Cluster(Protocol):
 
         `not_before`: the earliest acceptable `taken_mono`, not in the future. Without it, a watched cluster answers from its
         cache, as of the last proof that the cache was current.
+        """
+        ...
+
+    async def list_workloads(self, kinds: Sequence[WorkloadRef]) -> tuple[WorkloadListing, ...]:
+        """One listing for the kind and namespace of each of `kinds`, and one of the Rollouts that exist beside Deployments.
+
+        It leaves out what `sibling_workloads` does. A list that fails has an `error`. Raises if the cluster cannot be read at all.
         """
         ...
 

@@ -488,6 +488,7 @@ TABLE: Mapping[str, ConditionKind] = {
     "name-holds": _DRIFT,
     "name-unwritable": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
     "workload-missing": _DRIFT,
+    "selection-incomplete": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
     "metrics-unknown": ConditionKind(INFO, Rank.NONE, NOTE, "something-unseen"),
     "workload-unlisted": ConditionKind(INFO, Rank.NONE, NOTE, "differences"),
     "newer-version": _DRIFT,

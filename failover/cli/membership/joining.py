@@ -452,7 +452,7 @@ def _endpoint_application(result: LoadResult, endpoint: str) -> str:
         (
             str(one.name)
             for one in result.policy.applications
-            if any(item.ref.namespace == namespace for item in one.workloads)
+            if any(item.ref.namespace == namespace for item in one.entries)
         ),
         "",
     )

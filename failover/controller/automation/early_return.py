@@ -130,7 +130,7 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
             ref for ref in application.workloads_at(cluster) if observed.requested_replicas(cluster, ref)
         ]
         return (
-            (bool(running) or not application.workloads)
+            (bool(running) or not application.entries)
             and all(observed.ready_at(cluster, ref) for ref in running)
             and (cluster, application.name) not in context.other_versions()
             and cordon_of(context.policy.fleet.cluster(cluster), context.operator_state.cordons) is None

@@ -88,7 +88,7 @@ class PolicyCommands:
         }
         if request.application and not asked:
             raise UsageError(f"the policy has no application {request.application!r}")
-        namespaces = {item.ref.namespace for one in asked.values() for item in one.workloads}
+        namespaces = {item.ref.namespace for one in asked.values() for item in one.entries}
         unknown: dict[str, dict[str, None]] = {}
         for cluster, _, namespace in await lists.refresh(context.policy, namespaces):
             unknown.setdefault(cluster, {})[namespace] = None

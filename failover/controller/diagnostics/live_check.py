@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any
 from failover.controller.clock import SystemClock
 from failover.controller.diagnostics.delivery_warnings import revert_warnings
 from failover.controller.diagnostics.name_checks import name_problems
-from failover.controller.state.observed import workloads_at, zone_names
+from failover.controller.state.observed import entries_at, workloads_at, zone_names
+from failover.controller.state.selection import selected_policy
 from failover.model.codec import to_plain
 from failover.model.errors import LocalFault, TargetError
 from failover.model.ids import ClusterName
@@ -61,6 +62,12 @@ async def check_live(
     ]
     found += unusable_probe_secrets(policy)
     try:
+        policy = await selected_policy(policy, clusters)
+        found += [
+            PermissionProblem(target=one.name, sentence=gap.sentence, warning=True)
+            for one in policy.applications
+            for gap in one.selection_gaps
+        ]
         told = await asyncio.gather(
             _check_clusters(policy, clusters, manifests, alone=seen is None),
             *(check_zone(policy, item) for item in zones.values()),
@@ -198,7 +205,7 @@ async def check_cluster(
 ) -> tuple[PermissionProblem, ...]:
     """Returns the missing permissions and the changes that the cluster refuses."""
     return await cluster.check_permissions(
-        workloads_at(policy, name),
+        entries_at(policy, name),
         fence=policy.fleet.cluster(name).fence is FenceMode.POLICY,
         manifests=[item for each in manifests if name in each.clusters for item in each.objects],
     )

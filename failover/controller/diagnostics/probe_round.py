@@ -6,6 +6,7 @@ from typing import Any
 from failover.controller.clock import SystemClock
 from failover.controller.state.observed import workloads_at, workloads_signal, zone_names
 from failover.controller.state.probes import probe_targets
+from failover.controller.state.selection import selected_policy
 from failover.dnszones import open_zones
 from failover.kube import open_clusters
 from failover.model.errors import TargetError
@@ -39,7 +40,7 @@ async def probe_round(policy: Policy) -> dict[str, Any]:
     clusters, problems = open_clusters(policy, SystemClock())
     unread: list[str] = []
 
-    async def read_cluster(name: ClusterName) -> list[dict[str, object]]:
+    async def read_cluster(policy: Policy, name: ClusterName) -> list[dict[str, object]]:
         """Returns rows for the cluster's nodes and workloads. Reads the whole inventory from the API server."""
         refs = workloads_at(policy, name)
         try:
@@ -66,7 +67,8 @@ async def probe_round(policy: Policy) -> dict[str, Any]:
         ]
         try:
             results = await asyncio.gather(*(prober.probe(item) for item in definitions))
-            readings = await asyncio.gather(*(read_cluster(name) for name in clusters))
+            selected = await selected_policy(policy, clusters)
+            readings = await asyncio.gather(*(read_cluster(selected, name) for name in clusters))
         finally:
             await prober.close()
             for cluster in clusters.values():

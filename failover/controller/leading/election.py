@@ -111,6 +111,8 @@ class Election:
         warm = followed_at is not None and context.now().mono - followed_at < WARM_S
         await self.reader.catch_up()
         await context.load_operator_state()
+        if context.policy.has_selectors:  # the last leader may have seen more of a cluster that is lost
+            await self.persistence.load_inventories()
         await self.persistence.load_demand()
         context.note_demand(context.policy)
         await self.persistence.load_identities()

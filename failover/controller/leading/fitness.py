@@ -12,7 +12,7 @@ from datetime import datetime
 from functools import partial
 
 from failover.controller.state.context import Context
-from failover.controller.state.observed import NEVER, workloads_at, zone_names
+from failover.controller.state.observed import NEVER, entries_at, workloads_at, zone_names
 from failover.controller.watches.cause import Cause
 from failover.model.errors import TargetError
 from failover.model.fitness import CERTIFICATE, CLUSTER, DATABASE, NOTIFIER, ZONE, UnusableTarget, UsedTarget
@@ -255,9 +255,11 @@ class Fitness:
         if cluster is None or name not in context.policy.fleet.region_of:
             return ()
         tried = {(ref.namespace, ref.object_kind): ref for ref in workloads_at(context.policy, cluster.name)}
+        selectors = [ref for ref in entries_at(context.policy, cluster.name) if not ref.name]
         fenced = context.policy.fleet.cluster(cluster.name).fence is FenceMode.POLICY
         return await cluster.check_permissions(
-            list(tried.values())[:WORKLOADS_TRIED], fence=fenced and name not in context.observed.unfenced
+            [*list(tried.values())[:WORKLOADS_TRIED], *selectors[:WORKLOADS_TRIED]],
+            fence=fenced and name not in context.observed.unfenced,
         )
 
     async def _check_notifier(self, name: str) -> Iterable[PermissionProblem]:

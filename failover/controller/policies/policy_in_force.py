@@ -83,10 +83,15 @@ class ActivePolicy:
 
     def _merge_releases(self) -> None:
         """Add the workloads from the applications' manifests to the policy, and start reading any new ones."""
-        before = [len(one.workloads) for one in self._context.policy.applications]
+        before = self._named_workloads()
         self._context.use_policy()
-        if before != [len(one.workloads) for one in self._context.policy.applications]:
+        if before != self._named_workloads():
             self._restart_observing()
+
+    def _named_workloads(self) -> list[int]:
+        return [
+            sum(not one.by_selector for one in each.workloads) for each in self._context.policy.applications
+        ]
 
     # -- probes and readings -------------------------------------------------------------------------------------------
 

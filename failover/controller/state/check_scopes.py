@@ -72,7 +72,7 @@ def _check_scope(
     idles = knative or any(
         one.autoscaler and (one.autoscaler.idles or not one.autoscaler.min_replicas) for one in every
     )
-    unread = bool(application.workloads) and not every
+    unread = bool(application.entries) and not every
     if application.data_probe is not None:
         return CheckScope(serving=serving, probe_only=idles or unread, awaited=awaited)
     if not application.dns:

@@ -25,6 +25,7 @@ from failover.controller.state.name_samples import NameSamples
 from failover.controller.state.notices import Notices
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.releases import Releases
+from failover.controller.state.selection import SelectedWorkloads
 from failover.controller.state.services import Services
 from failover.controller.state.steady_clock import SLEW, JumpFreeWallClock
 from failover.controller.state.store_space import StoreSpace
@@ -66,6 +67,7 @@ from failover.planner import Survivability, survivability
 from failover.planner.moves.failing_source import without_votes_from
 from failover.planner.target.cluster_replicas import spare_replicas
 from failover.policy.released import with_releases
+from failover.policy.selection import FleetListings
 from failover.policy.windows import active_window
 
 
@@ -75,7 +77,7 @@ class Context:
 
     ports: Ports
     policy: Policy
-    """The policy as written, completed with what was deployed."""
+    """The policy as written, completed with what was deployed and what its selectors find."""
     health: HealthState
     judgement: Judgement
     observed: ObservedFleet
@@ -139,12 +141,15 @@ class Context:
     _history: RunHistory | None = None
     _versions: tuple[object, OtherVersions] = (None, {})
     _written: Policy | None = None
+    _deployed: Policy | None = None
+    _selection: SelectedWorkloads = field(default_factory=SelectedWorkloads)
     _people_text: str = ""
 
     def __post_init__(self) -> None:
         self.checks = Checks(lambda: self.ports.clock.now().mono)
         self.services = Services(self)
         self.observed.on_inventory = self.note_demand
+        self.observed.select, self.observed.selected_with = self.select_workloads, self._selected_with
         self.observed.once_cron_jobs = lambda name: self.releases.once_cron_jobs(
             name, self.ledger.owned.get(name, ())
         )
@@ -175,9 +180,31 @@ class Context:
     def use_policy(self, policy: Policy | None = None) -> None:
         """Activates `policy`, completed with the deployed manifests. Without an argument, completes the last policy again."""
         self._written = policy or self._written or self.policy
-        found = with_releases(self._written, self.releases.effective_releases(self.deploying()))
+        self._deployed = with_releases(self._written, self.releases.effective_releases(self.deploying()))
+        found = self._selected_with({}) or self._deployed
         if policy is not None or found != self.policy:
             self.policy = found
+
+    def select_workloads(self) -> Policy | None:
+        """Resolves the selectors again, and returns the active policy. None if it has no selectors."""
+        if (found := self._selected_with({})) is None:
+            return None
+        if found != self.policy:
+            self.policy = found
+        return self.policy
+
+    def _selected_with(self, newer: FleetListings) -> Policy | None:
+        if self._deployed is None or not self._deployed.has_selectors:
+            return None
+        observed = self.observed
+        return self._selection.resolve(
+            self._deployed,
+            {**{name: seen.listings for name, seen in observed.inventories.items()}, **newer},
+            observed.inventories,
+            self.history.moves,
+            single_by_volume=observed.single_by_volume(),
+            unreadable=[name for name in observed.inventories if not (observed.reads(name) or name in newer)],
+        )
 
     def deploying(self) -> frozenset[ApplicationName]:
         """The applications of unfinished deploys."""

@@ -22,6 +22,7 @@ from failover.model.replicas import ReplicaMode
 from failover.model.steps import WaitReadyStep
 from failover.model.time import Now
 from failover.planner.target.cluster_replicas import MovesAwaitingFailback, replicas_by_cluster
+from failover.planner.target.late_workloads import late_demand
 
 DEMAND_WINDOW = timedelta(hours=24)
 DEMAND_BUCKET = timedelta(minutes=30)
@@ -151,6 +152,8 @@ class DemandTracker:
 
         While the inventory of one of its clusters is missing, that cap is unknown and does not apply.
         """
+        if late := late_demand(application, workload, inventories, moves, now):
+            return late
         peak = max(self._peaks.get((application, workload.ref), {}).values(), default=0)
         for at, total in self._rolled_out.get((application, workload.ref), ()):
             peak = max(peak, total) if now.wall - at < DEMAND_WINDOW else peak

@@ -15,6 +15,7 @@ from failover.controller.state.cron_jobs import with_cron_jobs
 from failover.controller.state.fallbacks import Fallbacks
 from failover.controller.state.former_clusters import FormerClusters
 from failover.controller.state.own_writes import OwnWrites
+from failover.controller.state.selection import read_listings
 from failover.controller.state.workload_lists import WorkloadLists
 from failover.controller.state.zone_health import ZoneHealth
 from failover.dnszones.rate_budget import urgently
@@ -29,6 +30,7 @@ from failover.model.observation import ProbeKind, ProbeResult
 from failover.model.policy import Application, FenceMode, Policy, WorkloadRef
 from failover.model.ports import Followable, InventoryFreshness
 from failover.model.records import OwnedName, ServerAnswer, ZoneState
+from failover.policy.selection import FleetListings
 from failover.probes.cluster_state import nodes_result, read_error_result, workloads_result
 from failover.supervision import start_task
 
@@ -54,6 +56,11 @@ def workloads_at(policy: Policy, cluster: ClusterName) -> tuple[WorkloadRef, ...
     """The workloads that the policy places in a cluster, in policy order."""
     refs = (ref for application in policy.applications for ref in application.workloads_at(cluster))
     return tuple(dict.fromkeys(refs))
+
+
+def entries_at(policy: Policy, cluster: ClusterName) -> tuple[WorkloadRef, ...]:
+    """Those workloads, and a nameless one for each selector: what failover needs permissions for."""
+    return tuple(dict.fromkeys(ref for one in policy.applications for ref in one.entries_at(cluster)))
 
 
 def workloads_signal(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> ProbeResult:
@@ -113,13 +120,17 @@ class ObservedFleet:
         self._changed_at: dict[ZoneName, float] = {}
         self.zone_health = ZoneHealth(ports)
         self.fallbacks = Fallbacks(ports)
-        self.workload_lists = WorkloadLists(ports, self.reads)
+        self.workload_lists = WorkloadLists(ports, self.reads, lambda: self.inventories)
         self.own_writes = OwnWrites()
         self.identities: dict[ClusterName, str] = {}
         """The identity of each cluster: the UID of its kube-system namespace when it was first read. Saved."""
         self.identity_mismatches: dict[ClusterName, str] = {}
         """Clusters whose kubeconfig now reaches another cluster, with its UID. Their data is ignored, and nothing is changed there."""
         self.on_inventory: Callable[[Policy], None] = lambda policy: None
+        self.selected_with: Callable[[FleetListings], Policy | None] = lambda listings: None
+        """Returns the policy as it would be with these newer listings."""
+        self.select: Callable[[], Policy | None] = lambda: None
+        """Resolves the active policy's selectors by the inventories, and returns that policy."""
         self.on_identity_mismatch: Callable[[ClusterName, str], None] = lambda cluster, sentence: None
         self.on_zone: Callable[[], None] = lambda: None
         self.on_server: Callable[[ZoneName, ServerAnswer], None] = lambda zone, answer: None
@@ -232,7 +243,10 @@ class ObservedFleet:
             return None
         began = self._ports.clock.now().mono
         try:
+            if listings := await read_listings(policy, cluster, self.inventories.get(name)):
+                policy = self.selected_with({name: listings}) or policy
             seen = await cluster.inventory(workloads_at(policy, name), not_before=began if anew else NEVER)
+            seen = replace(seen, listings=listings) if listings else seen
             self.own_writes.require_seen(name, seen.workloads, seen.taken_mono)
             seen = await with_cron_jobs(cluster, seen, self.once_cron_jobs(name))
         except TargetError as error:
@@ -254,7 +268,7 @@ class ObservedFleet:
         self.former.note(policy, self.inventories.get(name), seen)
         self.inventories[name] = seen
         self.read_at[name] = seen.taken_mono
-        self.on_inventory(policy)
+        self.on_inventory(self.select() or policy)
         await self.former.read(name, cluster, began)
         return seen
 
@@ -421,12 +435,20 @@ class ObservedFleet:
     async def refresh(
         self, policy: Policy, clusters: Iterable[ClusterName], zones: Iterable[ZoneName]
     ) -> None:
-        """Read these clusters and zones now, all at once."""
+        """Read these clusters and zones now, all at once. A workload that a selector finds in one is read in the others too."""
+        clusters = list(clusters)
         with urgently():
             await asyncio.gather(
                 *(self.read_cluster(policy, name) for name in clusters),
                 *(self.read_zone(policy, name) for name in zones),
             )
+            if clusters and (selected := self.select()) is not None:
+                again = [name for name in clusters if self.reads(name) and self._omits_some(selected, name)]
+                await asyncio.gather(*(self.read_cluster(selected, name) for name in again))
+
+    def _omits_some(self, policy: Policy, name: ClusterName) -> bool:
+        seen = self.inventories[name]
+        return any(not (seen.workload(ref) or seen.why_unread(ref)) for ref in workloads_at(policy, name))
 
     async def catch_up(self, policy: Policy, changed: Mapping[str, float], within_s: float) -> None:
         """Read again the clusters that we changed after their last inventory: a plan needs their present state.

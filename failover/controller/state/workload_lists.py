@@ -6,13 +6,14 @@ a list that fails raises no warning.
 """
 
 import asyncio
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
 
 from failover.controller.ports import Ports
 from failover.model.errors import TargetError, Throttled, Unavailable
 from failover.model.ids import ClusterName
+from failover.model.inventory import ClusterInventory
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.workload_kinds import ROLLOUT
 from failover.planner.desired.policy_updates import Unlisted, unlisted_workloads
@@ -32,11 +33,16 @@ Groups = dict[ListKey, list[WorkloadRef]]
 class WorkloadLists:
     """Holds the latest workload names by cluster, kind and namespace. `reads` tells whether a cluster can be read now."""
 
-    def __init__(self, ports: Ports, reads: Callable[[ClusterName], bool]) -> None:
-        self._ports, self._reads = ports, reads
+    def __init__(
+        self,
+        ports: Ports,
+        reads: Callable[[ClusterName], bool],
+        inventories: Callable[[], Mapping[ClusterName, ClusterInventory]],
+    ) -> None:
+        self._ports, self._reads, self._inventories = ports, reads, inventories
         self._names: dict[ListKey, frozenset[str]] = {}
         self._asked_at: dict[ListKey, float] = {}
-        self._unlisted: tuple[Policy, list[ClusterName], list[Unlisted]] | None = None
+        self._unlisted: tuple[Policy, object, list[Unlisted]] | None = None
 
     async def watch(self, policy: Policy, cluster: ClusterName) -> None:
         """Keeps the lists of one cluster current, until it is cancelled."""
@@ -65,9 +71,15 @@ class WorkloadLists:
 
     def unlisted(self, policy: Policy) -> list[Unlisted]:
         """The unlisted workloads of the clusters that can be read. They are computed again only after a change."""
-        clusters = [name for name in policy.fleet.region_of if self._reads(name)]
+        clusters = {name: seen.listings for name, seen in self._inventories().items() if self._reads(name)}
         if self._unlisted is None or self._unlisted[0] is not policy or self._unlisted[1] != clusters:
             listings = {key: names for key, names in self._names.items() if key[0] in clusters}
+            listings |= {
+                (name, one.object_kind, one.namespace): one.names
+                for name, some in clusters.items()
+                for one in some
+                if not one.error
+            }
             self._unlisted = (policy, clusters, unlisted_workloads(policy, listings))
         return self._unlisted[2]
 
@@ -107,4 +119,6 @@ def _groups(policy: Policy, cluster: ClusterName) -> Groups:
     for application in policy.applications:
         for ref in application.workloads_at(cluster):
             groups.setdefault((cluster, ref.object_kind, ref.namespace), []).append(ref)
+    for ref in (ref for one in policy.applications for ref in one.entries_at(cluster) if not ref.name):
+        groups.pop((cluster, ref.object_kind, ref.namespace), None)  # the inventory has a selector's list
     return groups

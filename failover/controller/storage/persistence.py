@@ -105,7 +105,7 @@ class StatePersistence:
         await self.load_demand()
         await self.load_identities()
         await self.load_incidents()
-        await self._load_inventories()
+        await self.load_inventories()
         await self._load_images(context.observed.inventories)
         if kept := await self._read(DATABASES_KEY):
             context.databases.restore(kept, context.now())
@@ -167,17 +167,20 @@ class StatePersistence:
         self._written[key] = _digest(text)
         return text
 
-    async def _load_inventories(self) -> None:
+    async def load_inventories(self) -> None:
         """Load the last inventories with their true age, so that a cluster that is down now is still known."""
-        now = self._context.now()
-        for entry in self._context.policy.fleet.clusters:
+        now, observed = self._context.now(), self._context.observed
+        for entry in (one for one in self._context.policy.fleet.clusters if not observed.reads(one.name)):
             found = await self._read(INVENTORY_KEY + entry.name)
             if found is None:
                 continue
             kept: StoredInventory = from_newer(StoredInventory, json.loads(found))
             age_s = max(0.0, (now.wall - kept.taken_at).total_seconds())
             seen = replace(kept.inventory, taken_mono=now.mono - age_s)
-            self._context.observed.inventories.setdefault(entry.name, seen)
+            known = observed.inventories.get(entry.name)
+            if known is None or (not observed.reads(entry.name) and known.taken_mono < seen.taken_mono):
+                observed.inventories[entry.name] = seen
+        self._context.select_workloads()
 
     async def _load_images(self, clusters: Iterable[ClusterName]) -> None:
         """Takes over the image histories that another process has stored since this one last read or wrote them."""

@@ -118,9 +118,17 @@ class RunHistory:
     @cached_property
     def moves(self) -> MovesAwaitingFailback:
         away, open_ = self.away, {run.id for run in self.runs if not run.state.final}
-        return MovesAwaitingFailback(
-            away=away, records=active_baselines(self._records, {name for _, name in away}, open_)
-        )
+        moved, records = {name for _, name in away}, self._records
+        if resting := {one.name for one in self.policy.applications if one.selectors} - moved:
+            # A selected workload that was deleted during a move never returns to its baseline.
+            known = {one.ref for each in self.policy.applications for one in each.workloads}
+            records = {
+                ref: some
+                for ref, some in records.items()
+                if ref in known
+                or any(one.run in open_ or one.resting.application not in resting for one in some.values())
+            }
+        return MovesAwaitingFailback(away=away, records=active_baselines(records, moved, open_))
 
     @cached_property
     def displacements(self) -> tuple[Displacement, ...]:

@@ -76,7 +76,7 @@ async def check_permissions(
                 if not await access.allows(right):
                     sentence = f"does not allow failover to {describe_permission(right)}, so {loss}: {remedy}"
                     problems.append(PermissionProblem(target=name, sentence=sentence, warning=True))
-            states = await reader.workloads(workloads)
+            states = await reader.workloads([ref for ref in workloads if ref.name])
             problems += await _dry_runs(transport, reader, name, states)
             if fence:
                 problems += await _fence_problems(transport, reader, clock, name, states)

@@ -75,6 +75,8 @@ def workload_permission_rows(refs: Sequence[WorkloadRef]) -> Iterator[Permission
             )
     if any(ref.is_rollout for ref in refs):  # for the template of a `workloadRef`
         yield PermissionRow("apps", "deployments", optional="get")
+    if any(ref.object_kind == "Deployment" and not ref.name for ref in refs):  # to leave such templates out
+        yield PermissionRow("argoproj.io", "rollouts", optional="list")
     yield PermissionRow("autoscaling", "horizontalpodautoscalers", required="get list patch")
     yield PermissionRow(scaled_objects.GROUP, scaled_objects.PLURAL, optional="get list patch")
     services = (

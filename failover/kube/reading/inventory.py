@@ -111,9 +111,7 @@ def assemble(
         odd=(*tables.nodes.odd(), *tables.pods.odd(), *uncounted, *tables.notes),
         forbidden=tuple((ref, one.right) for ref in workloads if isinstance(one := found[ref], Forbidden)),
         unread=tuple(
-            (ref, _describe_read_error(one))
-            for ref in workloads
-            if isinstance(one := found[ref], TargetError)
+            (ref, describe_read_error(one)) for ref in workloads if isinstance(one := found[ref], TargetError)
         ),
     )
     return seen, pools
@@ -138,7 +136,7 @@ def state_of(
         return Unavailable(sentence, target=cluster)
 
 
-def _describe_read_error(error: TargetError) -> str:
+def describe_read_error(error: TargetError) -> str:
     """Why a workload is unknown, and the remedy."""
     if isinstance(error, Forbidden):
         return missing_permission(error.right)

@@ -22,7 +22,7 @@ async def sibling_workloads(
     `rollouts`: Rollouts of that namespace. A Deployment that only holds the template of one of them is left out.
     """
     try:
-        names = {one["name"] for one in await reader.read_metadata(list_path(ref)) if _is_standalone(one)}
+        names = {one["name"] for one in await reader.read_metadata(list_path(ref)) if is_standalone(one)}
         if rollouts and not ref.is_rollout:
             found = await reader.read_named(
                 list_path(rollouts[0]), {one.name for one in rollouts}, whole=True
@@ -35,7 +35,7 @@ async def sibling_workloads(
     return frozenset(names)
 
 
-def _is_standalone(metadata: Mapping[str, Any]) -> bool:
+def is_standalone(metadata: Mapping[str, Any]) -> bool:
     """False for a child of another object, one that is being deleted, one that failover has deployed, and failover itself."""
     labels = metadata.get("labels") or {}
     return not (

@@ -38,6 +38,7 @@ from failover.model.inventory import (
     PermissionProblem,
     WorkloadState,
 )
+from failover.model.listings import ListedWorkload, WorkloadListing
 from failover.model.objects import (
     Listing,
     Manifest,
@@ -111,6 +112,19 @@ class InMemoryCluster:
         if known is None or known[0] != (state, pods):
             known = self._read[state.ref] = (state, pods), replace(state, **pods)
         return known[1]
+
+    async def list_workloads(self, kinds: Sequence[WorkloadRef]) -> tuple[WorkloadListing, ...]:
+        await self._reach()
+        found = []
+        for ref in kinds:
+            listed = tuple(
+                ListedWorkload(name=name, labels=self._world.workloads[replace(ref, name=name)].labels)
+                for name in sorted(await self.sibling_workloads(ref))
+            )
+            found.append(
+                WorkloadListing(object_kind=ref.object_kind, namespace=ref.namespace, workloads=listed)
+            )
+        return tuple(found)
 
     async def sibling_workloads(
         self, ref: WorkloadRef, rollouts: Sequence[WorkloadRef] = ()

@@ -34,6 +34,7 @@ class InMemoryWorkload:
     longest_start_s: float | None = None
     claims: tuple[str, ...] = ()
     restarted_for: str = ""
+    labels: tuple[tuple[str, str], ...] = ()
     images: Images = ()
 
     @property

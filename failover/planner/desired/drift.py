@@ -133,6 +133,7 @@ def find_drift(
                 *_cron_job_drift(fleet, application),
             )
             differences += _event_consumer_drift(fleet, application)
+            differences += _selection_drift(fleet, application)
             differences += _missing_workload_drift(fleet, application, differences)
             differences = list(without_futile_sync(fleet, application, differences, untouched))
         differences += (*no_replicas_drift(fleet, application), *second_writer_drift(fleet, application))
@@ -224,6 +225,22 @@ def _not_deployed(application: Application) -> DriftItem:
         sentence=f"application {name} is in the policy, but no cluster has its workloads yet",
         command=f"failover deploy {name}",
     )
+
+
+def _selection_drift(fleet: FleetView, application: Application) -> list[DriftItem]:
+    """Report the first reason why selectors may have missed workloads. A cluster that cannot be read has its own condition."""
+    name = application.name
+    return [
+        DriftItem(
+            code="selection-incomplete",
+            subject=name,
+            application=name,
+            sentence=gap.sentence,
+            command="failover validate --live",
+        )
+        for gap in application.selection_gaps
+        if all(map(fleet.fresh, [gap.cluster] if gap.cluster else application.clusters))
+    ][:1]
 
 
 def _missing_workload_drift(

@@ -9,6 +9,7 @@ from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.reasons import WORKLOAD_MISSING, Refusal
 from failover.model.text import join_abbreviated
 from failover.planner.fleet_view import FleetView
+from failover.planner.moves.lone_workloads import lost_with
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.what_if.unmoved_names import UnmovedName
 
@@ -70,13 +71,27 @@ def _with_reason(fleet: FleetView, application: Application, part: ApplicationSt
     plan = part.plan
     created = {row.object.workload for row in plan.objects if row.applied}
     missing = [one for one in missing_workloads(fleet, application) if one.ref not in created]
-    if not missing:
+    sentences = [f"{missing_sentence(application, missing)} and cannot get replicas"] if missing else []
+    sentences += _unselected(fleet, application, () if fleet.returns else fleet.sources)
+    if not sentences:
         return part
-    sentence = f"{missing_sentence(application, missing)} and cannot get replicas"
+    sentence = "; ".join(sentences)
     reason = Refusal(code=WORKLOAD_MISSING, sentence=sentence, application=application.name)
     return replace(
         part, plan=replace(plan, held_back=(*plan.held_back, reason), notes=(*plan.notes, sentence))
     )
+
+
+def _unselected(fleet: FleetView, application: Application, lost: Collection[ClusterName]) -> Iterator[str]:
+    """Says what the application's selectors may leave behind in these clusters."""
+    if not application.selectors or set(lost).isdisjoint(application.clusters):
+        return
+    yield from (one.sentence for one in application.selection_gaps if one.cluster in (None, *lost))
+    if lone := lost_with(fleet, application, lost):
+        yield (
+            f"no other cluster has {join_abbreviated(map(str, lone), 3)}: create it there, "
+            f"or add it to `ignoreWorkloads` of {application.name}"
+        )
 
 
 def uncertain_after_loss(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[UnmovedName]:
@@ -85,6 +100,8 @@ def uncertain_after_loss(fleet: FleetView, lost: Collection[ClusterName]) -> Ite
     The workload may run under a new name that failover does not know.
     """
     for application in fleet.policy.applications:
+        for sentence in _unselected(fleet, application, lost):
+            yield UnmovedName(application=application.name, sentence=sentence, certain=False)
         missing = fleet.once(missing_workloads, application)
         if any(rule.cluster in lost for one in missing for rule in one.placement):
             sentence = f"{missing_sentence(application, missing)} (`failover policy suggest`)"

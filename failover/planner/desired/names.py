@@ -182,7 +182,7 @@ def _duty_by_replicas(
     if not application.workloads:
         return (
             TrafficDuty.EITHER
-            if application.awaits_team_push and cluster not in outlook.returning
+            if (application.awaits_team_push or application.selectors) and cluster not in outlook.returning
             else TrafficDuty.SERVES
         )
     rows = _counts_and_states(fleet, application, cluster, running, outlook)

@@ -16,6 +16,7 @@ from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy, Workload, WorkloadRef
 from failover.model.policy_update import PolicyUpdate, UpdateKind
 from failover.model.snapshot import Snapshot
+from failover.model.workload_kinds import ROLLOUT
 from failover.planner.desired.missing_workloads import missing_workloads
 from failover.planner.fleet_view import view_fleet
 
@@ -50,9 +51,11 @@ def unlisted_workloads(policy: Policy, listings: Listings) -> list[Unlisted]:
     first: dict[tuple[str, str], tuple[ApplicationName, WorkloadRef]] = {}
     ignored: dict[str, set[str]] = defaultdict(set)
     for application in policy.applications:
-        for ref in (one.ref for one in application.workloads):
+        for ref in (one.ref for one in application.entries):
             listed[ref.object_kind, ref.namespace].add(ref.name)
             first.setdefault((ref.object_kind, ref.namespace), (application.name, ref))
+            if not ref.name and ref.object_kind == "Deployment":
+                first.setdefault((ROLLOUT, ref.namespace), (application.name, ref))
             ignored[ref.namespace].update(application.ignored_workloads)
     read: dict[tuple[str, str], set[ClusterName]] = defaultdict(set)
     found: dict[tuple[str, str, str], set[ClusterName]] = defaultdict(set)

@@ -17,6 +17,7 @@ from failover.model.resources import Resources
 from failover.model.suspensions import why_not_adaptive
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.fleet_view import FleetView
+from failover.planner.moves.lone_workloads import lone_workloads
 from failover.planner.moves.stuck import Stuck, describe_stuck, replicas_in, stuck_in
 from failover.planner.moves.volumes import stays_with_its_data
 from failover.planner.placement.eligibility import (
@@ -137,6 +138,11 @@ def placement_requests(
     without_traffic = _clusters_without_traffic(fleet, application, targets)
     without_traffic |= drained_since_loss(fleet, application)
     idle = idle_after_suspension(fleet, application, targets)
+    unmoved = {
+        ref
+        for ref, having in lone_workloads(fleet, application).items()
+        if having.isdisjoint(fleet.sources) or (fleet.unplanned and having <= fleet.sources)
+    }
     return tuple(
         _placement_request(
             fleet,
@@ -148,6 +154,7 @@ def placement_requests(
             else without_traffic,
         )
         for workload in application.workloads
+        if workload.ref not in unmoved
     )
 
 
@@ -260,7 +267,7 @@ def measure_loss(
     for rule in workload.placement:
         state = fleet.state(rule.cluster, workload.ref)
         if rule.cluster in fleet.sources:
-            unknown = unknown or not fleet.was_inspected(rule.cluster, workload.ref)
+            unknown = unknown or _may_have_run(fleet, rule.cluster, workload)
             wanted += state.wanted if state else 0
             ready += min(state.ready, state.wanted) if state else 0
         elif rule.cluster in without_traffic:
@@ -288,6 +295,14 @@ def measure_loss(
         kept=kept,
         unknown=unknown,
     )
+
+
+def _may_have_run(fleet: FleetView, cluster: ClusterName, workload: Workload) -> bool:
+    """Whether the cluster may have replicas of the workload that no inventory shows."""
+    if fleet.was_inspected(cluster, workload.ref):
+        return False
+    seen = fleet.inventories.get(cluster) if workload.by_selector and not workload.assumed else None
+    return seen is None or not seen.predates(workload.ref)
 
 
 def _not_replaced(fleet: FleetView, application: Application, workload: Workload) -> int:

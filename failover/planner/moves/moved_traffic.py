@@ -62,7 +62,7 @@ def moved_traffic(
             # An address needs no API server: the application itself shows that it runs there.
             answers = fleet.serves(cluster) and fleet.application_serves(application.name, cluster)
             return fleet.unplanned and is_only_api_unreachable(refusal) and answers
-        if not application.workloads or fleet.application_serves(application.name, cluster):
+        if not application.entries or fleet.application_serves(application.name, cluster):
             return True
         rows = carried.get(cluster, [])
         return bool(rows) and all(rows)

@@ -71,6 +71,8 @@ def cluster_replicas(
     """Returns a workload's baseline and current replicas in one cluster, or None if there is neither a record nor an inventory."""
     state = seen.workload(workload.ref) if seen is not None else None
     record = moves.records.get(workload.ref, {}).get(cluster)
+    if state is None and workload.assumed and (assumed := dict(workload.assumed).get(cluster)):
+        return ClusterReplicas(resting=assumed, current=0, found=0)
     if record is None:
         number = state.wanted if state is not None else None
         return None if number is None else ClusterReplicas(resting=number, current=number, found=number)

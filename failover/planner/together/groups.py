@@ -12,6 +12,7 @@ from failover.model.policy import Application, PlacementRule, Workload, Workload
 from failover.model.records import RecordChange
 from failover.model.replicas import ReplicaMode
 from failover.planner.fleet_view import FleetView
+from failover.planner.moves.lone_workloads import lone_workloads
 from failover.planner.moves.losses import PlacementRequest, is_single_writer
 from failover.planner.records.record_changes import clusters_behind
 
@@ -112,6 +113,7 @@ def groups_of(
         one
         for one in application.workloads
         if (_is_active(fleet, application, one) if deployed is None else one.ref in deployed)
+        if one.ref not in lone_workloads(fleet, application)
     ]
     groups = (_build_group(fleet, application, members) for members in by_clusters(active))
     return tuple(one for one in groups if one.each or (application.together and len(one.workloads) > 1))

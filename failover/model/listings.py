@@ -1,0 +1,30 @@
+"""What a cluster has in the namespaces that the policy's selectors cover. The listings are part of its inventory."""
+
+from dataclasses import dataclass
+from functools import cached_property
+
+LISTED_MAX = 500
+"""Workloads of one kind in one namespace. A longer list counts as unreadable, so that no namespace can exhaust the controller."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ListedWorkload:
+    name: str
+    labels: tuple[tuple[str, str], ...] = ()
+
+
+@dataclass(frozen=True, kw_only=True)
+class WorkloadListing:
+    """The workloads of one kind and namespace that a selector may find.
+
+    `error`: why the latest list failed. `workloads` are then those of the last list that did not.
+    """
+
+    object_kind: str
+    namespace: str
+    workloads: tuple[ListedWorkload, ...] = ()
+    error: str = ""
+
+    @cached_property
+    def names(self) -> frozenset[str]:
+        return frozenset(one.name for one in self.workloads)
