@@ -45,6 +45,7 @@ LONG = (
     "gitops/",
     "install/test_choices.py",
     "install/test_parts.py",
+    "kube/test_holds.py",
     "lab/test_policies_followed.py::test_no_file_ends_a_controller",
     *(f"{_CHURN}[{server}]" for server in ("lab", "older")),
     _SCENARIO,

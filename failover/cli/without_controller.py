@@ -88,7 +88,7 @@ REPLICA_FIELDS = (
     "nodes_ready",
     "nodes_total",
 )
-INVENTORY_FIELDS = ("inventory_at", "inventory_fresh", "inventory_error", "unread", *REPLICA_FIELDS)
+INVENTORY_FIELDS = ("inventory_at", "inventory_fresh", "inventory_error", "unread", "holds", *REPLICA_FIELDS)
 """Fields of a cluster in the status that this command updates after a run."""
 
 
@@ -220,7 +220,10 @@ class StandaloneCommand:
                 answer["state"] = await self._finish(controller, RunId(self.run))
                 await cancel_and_wait(*watching)
                 await controller.runner.write_events()
+                await _settle_holds(controller)
                 await update_status(controller)
+            elif self._verb in RUN_VERBS:
+                await _settle_holds(controller)
             return answer
         finally:
             await cancel_and_wait(keeper, *watching)
@@ -307,6 +310,13 @@ class StandaloneCommand:
                         await context.journal_changed.wait()
                 except TimeoutError:
                     continue
+
+
+async def _settle_holds(controller: Controller) -> None:
+    await controller.settle_holds()
+    for notice in controller.context.notices.recent(controller.context.now()):
+        if notice["code"] == "holds.failed":
+            print_message(notice["sentence"])
 
 
 async def _judge(controller: Controller) -> None:

@@ -205,6 +205,12 @@ class Controller:
             if self.acting and before != (context.journal.head, context.people_version):
                 await self.persistence.publish()
 
+    async def settle_holds(self) -> None:
+        """Correct the replica holds once, as a command without a controller does before it ends."""
+        if self.runner.holds.clusters():
+            await self._baselines.read_unread()
+            await self.runner.holds.settle(self._baselines.has_read)
+
     # -- start and stop ------------------------------------------------------------------------------------------------
 
     async def serve(self, *more: Loop) -> None:
@@ -386,6 +392,7 @@ class Controller:
             self._blindness.check(self.in_force.source.problems, outside)
         if self._due("baselines", COPY_EVERY_S, now):
             self._baselines.keep_up()
+            self.runner.holds.keep_up(self._baselines.has_read)
         if self._due("drift", DRIFT_EVERY_S, now):
             self._drift.check()
         timing = context.policy.fleet.timing

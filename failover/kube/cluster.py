@@ -7,7 +7,7 @@ cluster.
 """
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -26,6 +26,8 @@ from failover.kube.connection.transport import Connection, Transport
 from failover.kube.direct import DirectRequests
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE, FENCE_PATH, epoch_of
 from failover.kube.fence_copies import read_copy, write_copy
+from failover.kube.holds import ClusterHolds
+from failover.kube.holds_policy import HOLDS_API
 from failover.kube.permissions.permission_checks import FenceProof, check_permissions, prove_fence
 from failover.kube.reading.follower import Follower
 from failover.kube.reading.inventory import assemble
@@ -53,6 +55,7 @@ from failover.model.errors import (
     Unavailable,
 )
 from failover.model.fence_copies import CopyKey
+from failover.model.holds import ReplicaHolds
 from failover.model.ids import ApplicationName, ClusterName, Epoch
 from failover.model.inventory import RESTARTED_FOR, ClusterInventory, PermissionProblem, WorkloadState
 from failover.model.listings import WorkloadListing
@@ -106,6 +109,7 @@ class KubeCluster:
         self._reader = Reader(self._transport)
         self.direct = DirectRequests(self._transport, clock, self._verify_cluster_uid)
         self._send = self.direct.send
+        self.holds = ClusterHolds(self._transport, self.direct, clock)
         self.follower: Follower | None = None
         self._pools: NodePools | None = None
         """The nodes of the last inventory."""
@@ -167,7 +171,8 @@ class KubeCluster:
         seen, self._pools = assemble(
             self.name, uid, workloads, tables, await self._reader.read_other_parts(workloads), now
         )
-        return replace(seen, workloads=await self._add_claims_and_cache(seen.workloads))
+        holds = await self.holds.state(self._reader.holds_text)
+        return replace(seen, holds=holds, workloads=await self._add_claims_and_cache(seen.workloads))
 
     async def list_workloads(self, kinds: Sequence[WorkloadRef]) -> tuple[WorkloadListing, ...]:
         return await self._lister.listings(kinds)
@@ -254,6 +259,12 @@ class KubeCluster:
         """Whether the admission policy of `failover rbac --fence` refuses earlier leaders. Changes nothing."""
         proof = await prove_fence(self._transport, self._reader, self._clock, workload)
         return None if proof is None else proof is FenceProof.HOLDS
+
+    async def serves_holds(self) -> bool | None:
+        """Whether the API server has the kind of admission policy that holds need; None if it does not answer."""
+        with suppress(TargetError):
+            return await self._objects.discovery.find(*HOLDS_API) is not None
+        return None
 
     async def check_permissions(
         self, workloads: Sequence[WorkloadRef], *, fence: bool, manifests: Sequence[Manifest] = ()
@@ -399,7 +410,9 @@ class KubeCluster:
     async def raise_fence(self, permit: Permit, change: RaiseFence) -> None:
         """Write our epoch into the fence ConfigMap, upwards only. Raises FencedOff if it holds a higher one."""
         await self._verify_cluster_uid(permit, change.cluster_uid)
-        for _ in CopyKey:  # each copy shares the ConfigMap, and must not delay a run
+        for _ in range(
+            len(CopyKey) + 1
+        ):  # the copies and the holds share the ConfigMap, and must not delay a run
             with suppress(Conflict):
                 return await self._raise_fence(permit, change)
         return await self._raise_fence(permit, change)
@@ -462,6 +475,11 @@ class KubeCluster:
 
     async def write_copy(self, permit: Permit, uid: str, key: CopyKey, *, before: str, after: str) -> None:
         await write_copy(self.direct, permit, uid, key, before, after)
+
+    async def change_holds(
+        self, permit: Permit, uid: str, *, add: Collection[str], remove: Collection[str]
+    ) -> ReplicaHolds:
+        return await self.holds.change(permit, uid, add=add, remove=remove)
 
     async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
         """A Kubernetes Event on the changed object. `kubectl describe` finds it by the object's UID."""

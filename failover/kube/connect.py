@@ -53,6 +53,7 @@ def open_clusters(
             if known is None or known.config != config:
                 found[entry.name] = KubeCluster(entry.name, config, clock)
             found[entry.name].fenced = entry.fence is FenceMode.POLICY
+            found[entry.name].holds.enabled = entry.hold_replicas
         except LocalFault as error:
             problems[entry.name] = f"cluster {entry.name}: {error}"
         except Exception as error:  # one file that trips a mistake of ours must not mute the whole fleet

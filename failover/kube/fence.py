@@ -11,6 +11,8 @@ FENCE_NAMESPACE = "failover"
 FENCE_NAME = "failover-fence"
 """Name of the ConfigMap, of the ValidatingAdmissionPolicy and of its binding."""
 FENCE_PATH = f"/api/v1/namespaces/{FENCE_NAMESPACE}/configmaps/{FENCE_NAME}"
+HOLDS_KEY = "holds"
+"""The key of the ConfigMap that lists the replica holds."""
 NEWER_EPOCH = f"{FENCE_NAME}: a newer epoch has acted here"
 NO_EPOCH = f"{FENCE_NAME}: the writer names no epoch"
 """What the admission policy says when it refuses."""
@@ -30,3 +32,9 @@ def epoch_of(fence: dict[str, Any]) -> int | None:
         return None
     text = str(data.get("epoch", "0"))
     return int(text) if text.isdecimal() and len(text) <= EPOCH_DIGITS_MAX else None
+
+
+def text_in(fence: dict[str, Any], key: str) -> str:
+    """The text under a key of the ConfigMap, or an empty string."""
+    data = fence.get("data")
+    return str(data.get(key, "")) if isinstance(data, dict) else ""

@@ -159,6 +159,7 @@ class ClusterEntry:
     """Its own, or else the fleet's."""
     prometheus_value: str = later("")
     """The value of that Prometheus's cluster label in this cluster's series."""
+    hold_replicas: bool = later(False)
     name_endpoints: tuple[NameEndpoint, ...] = later(())
     """The endpoints that DNS names have of their own in this cluster."""
 

@@ -7,7 +7,7 @@ request was sent and no trustworthy answer came.
 A fence is a marker in a cluster or zone that holds the leader's number (`epoch`), so that former leaders' changes are refused.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Protocol, TypeVar, runtime_checkable
 
@@ -21,6 +21,7 @@ from failover.model.changes import (
 )
 from failover.model.cron_jobs import CronJobState
 from failover.model.fence_copies import CopyKey
+from failover.model.holds import ReplicaHolds
 from failover.model.hosts import HostAnswer
 from failover.model.ids import ApplicationName, ClusterName, Epoch, ZoneName
 from failover.model.inventory import ClusterInventory, PermissionProblem, WorkloadState
@@ -256,6 +257,14 @@ class Cluster(Protocol):
         """Replace that copy in the cluster of this `uid`, and leave the epoch as it is.
 
         Raises Conflict if the copy is no longer `before`, and FencedOff if the key is fenced and the fence has a later epoch than the permit.
+        """
+        ...
+
+    async def change_holds(
+        self, permit: Permit, uid: str, *, add: Collection[str], remove: Collection[str]
+    ) -> ReplicaHolds:
+        """Add and release replica holds, unless a person has switched them off. Returns once the API server applies them, or has
+        failed to. Raises FencedOff if the fence has a later epoch than the permit.
         """
         ...
 

@@ -25,6 +25,8 @@ EVENT_NAMES = (
         "dns.silent",
         "dns.stranded",
         "guard.refused",
+        "holds.changed",
+        "holds.failed",
         "journal.reserve",
         "journal.trouble",
     ),

@@ -246,6 +246,7 @@ def compile_fleet(item: Parsed) -> Fleet:
                                 exec_allowed=tuple(one.access.exec_allowed),
                             ),
                             fence=FenceMode(one.fence or "best-effort"),
+                            hold_replicas=one.hold_replicas,
                             data_probe=_probe(item, one.probe),
                             heartbeat_sha256="".join(one.heartbeat_sha256[:1]),
                             more_heartbeat_sha256=one.heartbeat_sha256[1:],

@@ -195,6 +195,11 @@ class ClusterFacts(DomainFacts):
         "admission policy of `failover rbac --fence`. `best-effort`: by `resourceVersion` alone. Must be set, to "
         "either value, if an application in mode `auto` is placed in the cluster.",
     )
+    hold_replicas: bool = Field(
+        False,
+        description="During a move, keep delivery tools such as Argo CD from reverting replica counts and autoscaler limits. "
+        "Needs Kubernetes 1.36, and the admission policy that `failover join` applies and `failover rbac` prints.",
+    )
     probe: ClusterProbe = Field(
         ClusterProbe(), description="How vantages check that the cluster serves clients."
     )

@@ -20,6 +20,7 @@ from failover.status.of_endpoints import (
     dead_address_conditions,
     waits_for_resolvers,
 )
+from failover.status.of_holds import replica_hold_conditions
 from failover.status.of_metrics import unknown_metrics_conditions
 from failover.status.of_moves import failback_conditions
 from failover.status.of_space import store_space_conditions
@@ -69,6 +70,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_fleet.zone_conditions(status),
         *of_applications.survival_and_job_conditions(status, found),
         *unknown_metrics_conditions(status),
+        *replica_hold_conditions(status),
         *unlisted_workload_conditions(status),
         *of_automation.notice_conditions(status),
     ):

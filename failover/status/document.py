@@ -112,6 +112,14 @@ class DeadAddressRow(TypedDict):
     removable: list[str]
 
 
+class ReplicaHoldsRow(TypedDict):
+    """A cluster's replica holds. `enabled`: its `holdReplicas`. `ability`: `works`, `off`, `broken`, `stale` or `unknown`."""
+
+    enabled: bool
+    ability: str
+    held: list[str]
+
+
 class ClusterRow(TypedDict):
     """Describes one cluster's health and inventory.
 
@@ -142,6 +150,7 @@ class ClusterRow(TypedDict):
     nodes_total: int | None
     uid: NotRequired[str]
     reachable: NotRequired[bool]
+    holds: NotRequired[ReplicaHoldsRow | None]
     witness: NotRequired[bool]
     reached: NotRequired[bool]
     blocked: NotRequired[int]

@@ -491,6 +491,10 @@ TABLE: Mapping[str, ConditionKind] = {
     "selection-incomplete": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
     "metrics-unknown": ConditionKind(INFO, Rank.NONE, NOTE, "something-unseen"),
     "workload-unlisted": ConditionKind(INFO, Rank.NONE, NOTE, "differences"),
+    "replicas-held": ConditionKind(INFO, Rank.NONE, NOTE, "replicas-held"),
+    "holds-broken": ConditionKind(
+        WARN, Rank.BLIND, TASK, "replicas-held", "cluster {subject} cannot hold replica counts"
+    ),
     "newer-version": _DRIFT,
     "old-version": _DRIFT,
     "unproven-version": _DRIFT,
@@ -586,6 +590,7 @@ TABLE: Mapping[str, ConditionKind] = {
     # Notices: recent events in one controller. They describe the past, so they never page.
     "defect": _notice("controller-dead", counts_as="defect"),
     "leader.lost": _notice("controller-dead", counts_as="leader.lost", part=CausePart.AFTERMATH),
+    "holds.failed": _notice("replicas-held", counts_as="holds.failed", part=CausePart.AFTERMATH),
     "change.fenced": _notice("controller-dead", counts_as="change.fenced", part=CausePart.AFTERMATH),
     "journal.trouble": _notice("controller-dead", counts_as="journal.trouble", part=CausePart.STORE),
     "clock.jump": _notice("automation-waits", counts_as="clock.jump"),

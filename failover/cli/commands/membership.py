@@ -11,6 +11,14 @@ Contexts = Annotated[
     list[str],
     typer.Argument(metavar="CONTEXT", help="Kubeconfig contexts of the clusters, which may be in any cloud."),
 ]
+HoldReplicas = Annotated[
+    bool | None,
+    typer.Option(
+        "--hold-replicas/--no-hold-replicas",
+        help="Keep Argo CD, Flux and Helm from reverting replica counts during a move. Needs Kubernetes 1.36.",
+        show_default=False,
+    ),
+]
 Namespaces = Annotated[
     bool,
     typer.Option(
@@ -37,6 +45,7 @@ def init(
         str, typer.Option("--region", help="The cluster's region. Default: read from the cluster's nodes.")
     ] = "",
     namespaces: Namespaces = False,
+    hold_replicas: HoldReplicas = None,
     kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
@@ -48,7 +57,12 @@ def init(
     from failover.cli.membership.first_policies import init as make
     from failover.cli.membership.permissions import JoinOptions
 
-    wanted = JoinOptions(kubeconfig=own_kubeconfig(kubeconfig), region=region, namespaces=namespaces)
+    wanted = JoinOptions(
+        kubeconfig=own_kubeconfig(kubeconfig),
+        region=region,
+        namespaces=namespaces,
+        hold_replicas=hold_replicas,
+    )
     make(local_place(state, policies), context, wanted, fleet=fleet, example=example)
 
 
@@ -102,6 +116,7 @@ def join(
         ),
     ] = "",
     namespaces: Namespaces = False,
+    hold_replicas: HoldReplicas = None,
     kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
@@ -125,6 +140,7 @@ def join(
         witness=witness,
         named_state=state is not None,
         namespaces=namespaces,
+        hold_replicas=hold_replicas,
     )
     join_all(local_place(state, policies), context, wanted)
 

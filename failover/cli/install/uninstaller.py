@@ -15,8 +15,13 @@ from failover.cli.install.pods import delete_check_pods
 from failover.cli.install.record import Record, forget_context, read_record, uninstall_command, write_record
 from failover.cli.install.site import CORE, WORKLOADS, Site
 from failover.cli.install.waiting import until
+from failover.cli.membership.holds import release_holds
 from failover.cli.run_plan import confirm
+from failover.kube.fence import FENCE_PATH, HOLDS_KEY, text_in
+from failover.kube.holds import held_in
 from failover.model.errors import PolicyError, TargetError
+from failover.model.policy import ClusterEntry
+from failover.model.text import join_abbreviated
 from failover.policy import load
 from failover.rendering import releases
 
@@ -25,9 +30,10 @@ DELETION_TIMEOUT_S = 120.0
 
 def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_data: bool, yes: bool) -> int:
     """Remove failover from these contexts, after a confirmation. Returns the exit code. Raises Stop."""
-    record = None
+    record, written, released = None, None, True
     with suppress(PolicyError):
-        record = read_record(place.state, load(place.policies, elsewhere=True).policy.fleet.name)
+        written = load(place.policies, elsewhere=True).policy.fleet
+        record = read_record(place.state, written.name)
     if not (contexts := contexts or (record.contexts if record else ())):
         raise Stop(
             exit_codes.USAGE,
@@ -55,6 +61,8 @@ def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_da
             fleet = _confirm(place, sites, record, with_data=with_data, yes=yes)
             with locked(sites):
                 _remove(sites, with_data=with_data)
+            if not _controllers_left(sites, record):
+                released = _release(sites, written.clusters if written and written.name == fleet else ())
             record = read_record(place.state, fleet)
             if with_data and not silent and record and set(record.contexts) <= set(contexts):
                 write_record(place.state, fleet, None)
@@ -62,7 +70,7 @@ def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_da
                 forget_context(place.state, fleet, site.context)
         elif not silent:
             render.line(f"there is no Helm release of failover in {', '.join(contexts)}")
-    return exit_codes.PARTIAL if silent else exit_codes.DONE
+    return exit_codes.PARTIAL if silent or not released else exit_codes.DONE
 
 
 def _confirm(
@@ -79,13 +87,15 @@ def _confirm(
     render.paragraph(
         f"This removes the failover installation of fleet {fleets[0]} from {', '.join(names)}. Applications keep running."
     )
-    left = {one["name"] for site in sites for one in site.installed.get("controllers", ())} - set(names)
-    if record is not None:  # the values of a cluster that was away may be old
-        left = set(record.controllers) - {one.context for one in sites}
-    if left:
+    if left := _controllers_left(sites, record):
         render.paragraph(f"Controllers stay in {', '.join(sorted(left))}.")
     else:
         render.paragraph("Nothing fails over afterwards.")
+        if holding := [one.name for one in sites if _holds_counts(one)]:
+            render.paragraph(
+                f"The replica counts that are held in {join_abbreviated(holding)} are released. Your delivery tool "
+                "then restores Git's counts, which can stop replicas that serve clients."
+            )
     render.paragraph(
         "The store's volumes and the Secrets are deleted. A volume with scheduled backups stays."
         if with_data
@@ -93,6 +103,29 @@ def _confirm(
     )
     confirm(place, fleets[0], yes=yes, what="uninstall")
     return fleets[0]
+
+
+def _controllers_left(sites: Sequence[Site], record: Record | None) -> set[str]:
+    if record is not None:  # the values of a cluster that was away may be old
+        return set(record.controllers) - {one.context for one in sites}
+    named = {one["name"] for site in sites for one in site.installed.get("controllers", ())}
+    return named - {one.name for one in sites}
+
+
+def _holds_counts(site: Site) -> bool:
+    return bool(held_in(text_in(site.get(FENCE_PATH), HOLDS_KEY)))
+
+
+def _release(sites: Sequence[Site], clusters: Sequence[ClusterEntry]) -> bool:
+    """Release the fleet's replica holds, which no controller would end any more. Returns whether that worked everywhere."""
+    names = {one.name for one in sites}
+    done = [release_holds(one.name, one.context, one.cluster.config, switch_off=False) for one in sites]
+    done += [
+        release_holds(one.name, "CONTEXT", one.access, switch_off=False)
+        for one in clusters
+        if one.hold_replicas and one.name not in names
+    ]
+    return all(done)
 
 
 def _remove(sites: Sequence[Site], *, with_data: bool) -> None:

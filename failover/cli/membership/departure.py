@@ -1,6 +1,8 @@
 """`failover unjoin`: removes a cluster from the fleet. Its workloads keep running unless the user passes `--cascade`."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
+from pathlib import Path
 
 from failover.cli import exit_codes, render
 from failover.cli.client.sending import command
@@ -8,12 +10,15 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.record import forget_context, uninstall_command
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes
+from failover.cli.membership.holds import release_holds
 from failover.cli.membership.witnesses import witnesses_set
 from failover.cli.run_plan import move
+from failover.kube.holds import release_command
 from failover.kube.joining.responder import RESPONDER
 from failover.kube.permissions.rbac import ACCOUNT
 from failover.model import api
 from failover.model.errors import PolicyError
+from failover.model.policy import ClusterAccess, ClusterEntry
 from failover.policy import load
 
 
@@ -59,7 +64,6 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
         raise Stop(exit_codes.ERROR, f"the policies would be invalid without {name}:\n{error}") from None
     kubeconfig = kubeconfig_folder(place) / f"{name}.yaml"
     context = read_join_notes(kubeconfig).get("context", "CONTEXT")
-    kubeconfig.unlink(missing_ok=True)
     rest = "" if wanted.cascade or wanted.gone else " Its workloads keep running."
     left = (
         "was removed from the policy folder, and leaves the fleet when you run `failover policy push`"
@@ -67,6 +71,8 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
         else "has left the fleet"
     )
     render.line(f"{name} {left}.{rest}")
+    _release(written.policy.fleet.clusters, name, context, kubeconfig, gone=wanted.gone)
+    kubeconfig.unlink(missing_ok=True)
     if forget_context(place.state, fleet, context):
         remedy = (
             "Rotate those credentials if others can access that cluster."
@@ -90,6 +96,20 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
         )
     for sentence in answer["left"]:
         render.paragraph(sentence, indent="  ")
+
+
+def _release(
+    clusters: Iterable[ClusterEntry], name: str, context: str, kubeconfig: Path, *, gone: bool
+) -> None:
+    """Release the replica holds of the cluster that leaves."""
+    if (entry := next((one for one in clusters if one.name == name and one.hold_replicas), None)) is None:
+        return
+    if gone:
+        render.paragraph("If the cluster does return, release the replica counts that it holds:", indent="  ")
+        render.line(f"    {release_command(context)}")
+    else:
+        access = ClusterAccess(kubeconfig=str(kubeconfig)) if kubeconfig.exists() else entry.access
+        release_holds(name, context, access, switch_off=True)
 
 
 def _delete_all(place: Place, name: str, wanted: UnjoinOptions) -> None:

@@ -30,6 +30,7 @@ from failover.cli.membership.files import (
     write_atomically,
 )
 from failover.cli.membership.fleet_state import read_fleet_state
+from failover.cli.membership.holds import choose_holds, start_holds
 from failover.cli.membership.permissions import JoiningCluster, JoinOptions, grant_permissions, provide_token
 from failover.cli.membership.probe import connection_probe, is_generated_probe, request_probe, run_probe
 from failover.cli.membership.witnesses import witnesses_set
@@ -166,6 +167,7 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
         before = file.read_bytes() if file.exists() else None
         document = _document(file, name, _with_own_datacenter(member, found), wanted, member.kubeconfig)
         _set_endpoint(document["spec"], way_in, responder)
+        await choose_holds(member, document["spec"])
         growth = await find_growth(cluster)
         with ExitStack() as undoing:
             if wanted.witness:
@@ -177,6 +179,7 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
                 restore(file, before)
                 raise
         await provide_token(member, found, result.policy)
+        await start_holds(member, document["spec"], result)
         member.news[:0] = _autoscaling_notices(growth, result.policy.fleet.cluster(ClusterName(name)), file)
         unreachable = not document["spec"].get("endpoint") and not wanted.quiet
         ingress = await ingress_services(cluster) if unreachable else []

@@ -67,6 +67,7 @@ class JoinOptions:
     responder: bool = False
     witness: bool = False
     namespaces: bool = False
+    hold_replicas: bool | None = None
     named_state: bool = False
     quiet: bool = False
 

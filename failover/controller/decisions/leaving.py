@@ -6,6 +6,7 @@ from failover.controller.state.context import Context
 from failover.model import api
 from failover.model.dns_names import absolute_name
 from failover.model.errors import UsageError
+from failover.model.holds import hold_name
 from failover.model.ids import ClusterName, Domain, DomainKind
 from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
@@ -28,7 +29,7 @@ def leave(context: Context, request: api.Leaving) -> api.Data:
         run_kind=RunKind.DRAIN, domain=Domain(kind=DomainKind.CLUSTER, name=cluster), sources=(cluster,)
     )
     fleet = view_fleet(context.snapshot(), context.policy, wanted)
-    runs = [] if request.gone else [*_workload_blockers(fleet, cluster)]
+    runs = [] if request.gone else [*_workload_blockers(fleet, cluster), *_held_writers(context, cluster)]
     if (runs or request.cascade) and not context.observed.reads(cluster):
         runs = [
             "the cluster cannot be read now; if it is permanently gone, add `--gone` to remove it from the fleet"
@@ -59,6 +60,26 @@ def _workload_blockers(fleet: FleetView, cluster: ClusterName) -> Iterator[str]:
             }
             if set(states) == {cluster}:
                 yield f"{workload.ref} of {application.name} runs only in this cluster: `failover drain {cluster}` moves it away"
+
+
+def _held_writers(context: Context, cluster: ClusterName) -> Iterator[str]:
+    """Leaving releases the cluster's replica holds, after which a delivery tool would start a stopped single writer."""
+    if (seen := context.observed.inventories.get(cluster)) is None:
+        return
+    for workload in (one for application in context.policy.applications for one in application.workloads):
+        state = seen.workload(workload.ref)
+        if (
+            state is None
+            or not state.exists
+            or state.wanted
+            or hold_name(workload.ref) not in seen.holds.held
+        ):
+            continue
+        if workload.has_single_writer(by_volume=state.single_writer):
+            yield (
+                f"only a hold keeps the single writer {workload.ref} stopped here: stop delivering "
+                "it to this cluster, then release the holds (runbooks/replicas-held.md)"
+            )
 
 
 def _remaining_objects(context: Context, cluster: ClusterName) -> Iterator[str]:

@@ -74,6 +74,7 @@ class Runner:
         self._fresh = FreshReads(context, reader)
         checks = TargetChecks(context, self._fresh)
         self._scale = ScaleSteps(context, reader, fences, checks)
+        self.holds = self._scale.holds
         self._objects = ObjectSteps(context, fences)
         self._removal = RemovalSteps(context, fences)
         self._records = RecordSteps(context, reader, checks)
@@ -101,6 +102,7 @@ class Runner:
         """Cancel all work. The next leader reads back changes that were sent and not answered."""
         await cancel_and_wait(*self._drivers.values(), *self._workers.values())
         await self._scale.events.stop()
+        await self.holds.stop()
         await self._waiting.stop()
         await self._fresh.stop()
         self._drivers.clear()

@@ -14,6 +14,7 @@ from failover.controller.runs.apply_changes import apply_changes, done, read_bac
 from failover.controller.runs.kubernetes_events import EventWriter
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.runs.ready_replicas import ReadinessReader
+from failover.controller.runs.replica_holds import ReplicaHoldKeeper
 from failover.controller.runs.send import Effect
 from failover.controller.runs.target_checks import PAUSE_S, TargetChecks
 from failover.controller.state.context import Context
@@ -42,6 +43,7 @@ class ScaleSteps:
         self._fences = fences
         self._reader = reader
         self.events = EventWriter(context)
+        self.holds = ReplicaHoldKeeper(context)
 
     async def round(
         self, run: Run, cluster: ClusterName, actions: Sequence[Attempt | ReadBack | Observe]
@@ -72,6 +74,7 @@ class ScaleSteps:
         if events:
             await context.append([(run.id, event) for event in events])
         if wanted and await self._fences.raise_fence(run, cluster, [step.id for step, _ in wanted]):
+            await self.holds.before_scaling(run.id, cluster)
             await self._send(run, () if run.plan.prepares and context.deciding else wanted)
 
     async def _steps_passing_checks(self, run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:

@@ -231,6 +231,13 @@ def _cluster_row(
         "nodes_total": seen.nodes_total if seen else None,
         "uid": observed.identities.get(name, ""),
         "reachable": is_reachable(entry),
+        "holds": {
+            "enabled": entry.hold_replicas,
+            "ability": seen.holds.ability.value,
+            "held": list(seen.holds.held),
+        }
+        if seen and (entry.hold_replicas or seen.holds.held)
+        else None,
         "witness": name in policy.fleet.witnesses,
         "confirm_s": verdict.confirm_needed_s if verdict else 0.0,
         "reached": verdict is not None and is_reached(verdict, policy.fleet.timing, now),

@@ -92,6 +92,10 @@ class CopyKeeper(ABC, Generic[Item]):
     async def stop(self) -> None:
         await cancel_and_wait(*(one.task for one in self._copies.values()))
 
+    def has_read(self, name: ClusterName) -> bool:
+        """Whether this cluster's copy was read in the present term."""
+        return name in self._copies and self._copies[name].term == self._term()
+
     def _is_read(self, known: _ClusterCopy[Item]) -> bool:
         fresh = self._context.now().mono - known.read_at < self.read_every_s
         return known.text is not None and known.term == self._term() and fresh

@@ -105,9 +105,18 @@ def grant_baseline_copy(cluster: str, situation: GuardContext) -> Permit | Refus
     """Permits saving a copy of the baselines, which a failback restores, in a cluster. It needs no intent, because the copy only
     repeats the journal.
     """
+    return _grant_to_leader(IntentId("baselines"), cluster, situation)
+
+
+def grant_holds(cluster: str, situation: GuardContext) -> Permit | Refusal:
+    """Permits changing a cluster's replica holds. They need no intent either, because they follow from the journal."""
+    return _grant_to_leader(IntentId("holds"), cluster, situation)
+
+
+def _grant_to_leader(purpose: IntentId, cluster: str, situation: GuardContext) -> Permit | Refusal:
     epoch = situation.epoch or Epoch(0)
     return next(_leadership_refusals(epoch, situation), None) or Permit(
-        intent=IntentId("baselines"),
+        intent=purpose,
         epoch=epoch,
         target=cluster,
         rules=("lease", "epoch", "journal", "doubt"),

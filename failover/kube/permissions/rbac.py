@@ -23,6 +23,7 @@ from failover.kube.fence import (
     NO_EPOCH,
     OBJECTS_FENCE,
 )
+from failover.kube.holds_policy import HOLDS_API, HOLDS_POLICY, holds_specs
 from failover.kube.permissions import spare_roles
 from failover.kube.permissions.database_permissions import database_permissions
 from failover.kube.permissions.table import CLUSTER_WIDE, FENCE_PERMISSION, workload_permission_rows
@@ -79,6 +80,10 @@ def manifest(
     documents += _fence_permissions(subject)
     if fence:
         documents += fence_policy()
+    if any(one.hold_replicas and cluster in (None, one.name) for one in policy.fleet.clusters):
+        documents += [
+            _object(HOLDS_API[0], kind, HOLDS_POLICY, spec=spec) for kind, spec in holds_specs(refs).items()
+        ]
     text = "---\n".join(yaml.safe_dump(item, sort_keys=False) for item in documents)
     namespaces = [item["metadata"]["namespace"] for item in roles if item["kind"] == "Role"]
     return _heading(namespaces, restorable) + text

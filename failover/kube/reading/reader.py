@@ -26,7 +26,7 @@ from failover.kube.connection.responses import (
     NoSuchPath,
 )
 from failover.kube.connection.transport import READ_TIMEOUT_S, Transport
-from failover.kube.fence import FENCE_PATH, epoch_of
+from failover.kube.fence import FENCE_PATH, HOLDS_KEY, epoch_of, text_in
 from failover.kube.reading.inventory import (
     FetchedInventoryParts,
     InventoryExtras,
@@ -88,6 +88,8 @@ class Reader:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._questions = ClusterQueryRunner(transport.target)
+        self.holds_text = ""
+        """The list of replica holds, as `fence_epoch` last found it."""
         self._limits: dict[str, int] = {}
         """Reduced page sizes by path, for objects so large that a full page would block the event loop."""
         self._without_keda: dict[str, int] = {}
@@ -111,7 +113,9 @@ class Reader:
         try:
             found = await self._transport.get(FENCE_PATH)
         except NotFound:
+            self.holds_text = ""
             return None
+        self.holds_text = text_in(found, HOLDS_KEY)
         return epoch_of(found)
 
     async def read_list(

@@ -5,7 +5,7 @@ holds the newest leader's number (epoch), and rejects writes with a lower one. T
 from the injected clock.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -32,6 +32,7 @@ from failover.model.errors import (
     Unavailable,
 )
 from failover.model.fence_copies import CopyKey
+from failover.model.holds import HoldAbility, ReplicaHolds
 from failover.model.ids import ApplicationName
 from failover.model.inventory import (
     ClusterInventory,
@@ -94,6 +95,7 @@ class InMemoryCluster:
             utilisation=world.utilisation,
             workloads=tuple(self._with_pods(state) for state in self.states(workloads)),
             fence_epoch=world.fence,
+            holds=world.holds,
         )
 
     def _with_pods(self, state: WorkloadState) -> WorkloadState:
@@ -318,6 +320,17 @@ class InMemoryCluster:
         if self._world.copies[key] != before:
             raise Conflict("the ConfigMap has been modified", target=self.name)
         self._world.copies[key] = after
+
+    async def change_holds(
+        self, permit: Permit, uid: str, *, add: Collection[str], remove: Collection[str]
+    ) -> ReplicaHolds:
+        await self._reach()
+        self._check_before_send(permit, uid)
+        self._check_fence(int(permit.epoch))
+        holds = self._world.holds
+        if holds.ability is not HoldAbility.OFF:
+            self._world.holds = replace(holds, held=tuple(sorted({*holds.held, *add}.difference(remove))))
+        return self._world.holds
 
     async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
         del permit, change, message

@@ -11,6 +11,7 @@ from failover.lab.fakes.nodes import NodeReport, place_on_nodes, report_nodes
 from failover.lab.fakes.objects import InMemoryObjects
 from failover.lab.fakes.workloads import ClusterFaults, InMemoryWorkload
 from failover.model.fence_copies import CopyKey
+from failover.model.holds import NO_HOLDS
 from failover.model.ids import ClusterName
 from failover.model.inventory import Resources, WorkloadState
 from failover.model.policy import WorkloadRef
@@ -40,6 +41,7 @@ class ClusterWorld:
         self.fence: int | None = None
         self.fence_installed = True
         self.copies = dict.fromkeys(CopyKey, "")
+        self.holds = NO_HOLDS
         self.writes: list[tuple[str, str, int]] = []
         self.objects = InMemoryObjects(self)
 
