@@ -1,11 +1,13 @@
 """Decides who set a replica count, or an autoscaler's minimum (the `number`): failover, a person or an autoscaler.
 
 If a person scales `west` from 4 to 6, then 6 is the new normal (`baseline`). If failover did, a failback returns to 4.
+A delivery tool that restores the 4, or repeats failover's 6, has chosen nothing. Any other number of its own is a person's.
 
 The API server gives two pieces of evidence:
 
 * `metadata.managedFields` names the field managers that own the number. A write that changes the number makes its sender the
-only owner. A write of the same number changes nothing, except that a server-side apply becomes a further owner.
+only owner. A write of the same number changes nothing, except that a server-side apply becomes a further owner. A write
+that a hold overrules also makes its sender the only owner, although the number stays.
 * `metadata.resourceVersion` grows with every write, also when an object is deleted and created again. It shows whether an
 inventory is older than a write of failover.
 
@@ -25,6 +27,8 @@ AUTOSCALERS = ("kube-controller-manager", "keda")
 """The field managers of the HorizontalPodAutoscaler controller and of KEDA begin with these words."""
 RESTORE_TOOLS = ("velero",)
 GITOPS_TOOLS = ("argocd", "kustomize-controller", "helm-controller")
+"""These apply their manifests by themselves."""
+DELIVERY_TOOLS = (*GITOPS_TOOLS, "helm", "terraform-provider-helm")
 CACHE_LAG_MAX = timedelta(seconds=120)
 """No cache lags longer. An older version after this time means that the cluster's etcd was restored from a backup."""
 
@@ -35,6 +39,8 @@ class Owner(StrEnum):
     OURS = "ours"
     PERSON = "person"
     """A person, also through a tool such as Helm or Argo CD."""
+    REVERTED = "reverted"
+    """A delivery tool has put the baseline back."""
     AUTOSCALER = "autoscaler"
     UNCHANGED = "unchanged"
     """The number is the one that the last plan found and recorded."""
@@ -96,12 +102,13 @@ def owner_of(
     recorded: int | None = None,
     write: LastWrite | None = None,
     *,
-    drained_from: int = 0,
+    baseline: int | None = None,
+    away: bool = False,
 ) -> Owner:
     """Who set the number in `seen`. The first row of the table that applies decides.
 
-    `recorded`: the number that the journal expects there; None without a record. `drained_from`: the baseline replicas, if the
-    application has been moved away from this cluster.
+    `recorded`: the number that the journal expects there; None without a record. `baseline`: the number in normal operation.
+    `away`: the application has been moved away from this cluster.
     """
     older = write is not None and _is_older(seen, write)
     overdue = write is not None and seen.at is not None and seen.at - write.at > CACHE_LAG_MAX
@@ -109,6 +116,8 @@ def owner_of(
     as_written = write is not None and as_recorded and seen.number == write.number
     as_sent = write is not None and seen.number in write.unanswered
     unordered = write is not None and not seen.version.isdecimal()
+    only_tools = bool(seen.managers) and all(one.startswith(DELIVERY_TOOLS) for one in seen.managers)
+    partly_refilled = away and (recorded or 0) < seen.number < (baseline or 0)
 
     def owned_by(names: str | tuple[str, ...]) -> bool:
         return any(manager.startswith(names) for manager in seen.managers)
@@ -123,14 +132,15 @@ def owner_of(
         (seen.autoscaled and seen.number > 0, Owner.AUTOSCALER),
         # Further owners have only applied the same number afterwards.
         (owned_by(FAILOVER_MANAGER), Owner.OURS),
-        (not seen.managers and (as_written or as_sent), Owner.OURS),
+        ((only_tools or not seen.managers) and (as_written or as_sent), Owner.OURS),
         (as_recorded and not as_written, Owner.UNCHANGED),
+        (only_tools and seen.number == baseline, Owner.REVERTED),
         # The autoscaler has been deleted since, or KEDA has stopped an idle workload.
         (owned_by(AUTOSCALERS), Owner.AUTOSCALER),
         # A backup holds whichever number the workload had at that time.
         (owned_by(RESTORE_TOOLS), Owner.AMBIGUOUS),
         # A cluster without clients runs well on too few replicas, so nobody would notice a wrong number before the failback.
-        (owned_by(GITOPS_TOOLS) and 0 < seen.number < drained_from, Owner.AMBIGUOUS),
+        (owned_by(GITOPS_TOOLS) and partly_refilled, Owner.AMBIGUOUS),
         (not seen.managers and (recorded is None or unordered), Owner.AMBIGUOUS),
     )
     # Another manager owns the number, or it is newer than failover's last write and failover has not sent it.

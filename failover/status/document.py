@@ -272,7 +272,7 @@ class DesiredRow(TypedDict):
     now.
 
     `starved` lists the clusters with too few ready replicas for their clients, and `lopsided` those whose baseline is too small
-    for their share of the clients.
+    for their share of the clients. `reverted` counts the replacement replicas that a delivery tool has removed.
     """
 
     clusters: list[str]
@@ -284,6 +284,7 @@ class DesiredRow(TypedDict):
     rebalancing_helps: NotRequired[bool]
     lopsided: NotRequired[list[StarvedRow]]
     unclear: NotRequired[list[str]]
+    reverted: NotRequired[int]
     names: list[DesiredName]
 
 

@@ -195,21 +195,30 @@ def reverted_scale_conditions(status: Status, found: list[OutagePlace]) -> Itera
     needed = [
         text for cluster, _, text in rows if cluster["serves"] and any(name in text for name in answers)
     ]
+    short = [one["name"] for one in status["applications"] if _reverted_replicas(one)]
+    remedy = (
+        "Stop the delivery tool from resetting replica counts (`failover validate --live` says how), then restore them:"
+        if short
+        else "If that was a mistake, correct the count where it was set, for example in Git or with `kubectl scale`."
+    )
     for cluster, number, text in rows:
         sentence, task = text, bool(needed) and text is needed[0]
         if task:
             more = f" (and {len(needed) - 1} more like it)" if needed[1:] else ""
-            sentence += (
-                f"{more}. The removed replicas are needed to replace those lost in the outage. Stop the tool that reset "
-                "the replica count from managing it, then scale up again with `kubectl scale`."
-            )
+            sentence += f"{more}. The removed replicas replaced those lost in the outage. {remedy}"
         yield Condition.of(
             "set-back",
             f"{cluster['name']}/{number}",
             severity=DEFAULT if text in needed else INFO,
             sentence=sentence,
+            commands=tuple(f"failover sync {name}" for name in short[:DRIFT_SHOWN_MAX] if task),
             shown=Shown.TASK if task else DEFAULT,
         )
+
+
+def _reverted_replicas(application: ApplicationRow) -> int:
+    desired = application.get("intended")
+    return desired.get("reverted", 0) if desired else 0
 
 
 def _outage_response_runs(status: Status) -> Iterator[str]:

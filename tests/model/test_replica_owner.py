@@ -30,6 +30,8 @@ CASES: dict[Owner, dict[str, tuple[SeenNumber, int | None, LastWrite | None]]] =
         "our write": (seen(6, US), 6, ANSWERED),
         "the answer to our write, in an inventory that began before it": (seen(6, US, version="103", after_s=-1), 6, ANSWERED),
         "a tool has applied the same number": (seen(6, US, "argocd-controller"), 6, ANSWERED),
+        "a tool has repeated a number without an owner, or met a hold": (seen(6, "argocd-controller"), 6, ANSWERED),
+        "the same after a write without an answer": (seen(6, "helm"), 4, UNANSWERED),
         "our write landed, and its answer was lost": (seen(6, US), 4, UNANSWERED),
         "a superseded run or a run that the journal has lost wrote it": (seen(9, "failover-e3"), 6, ANSWERED),
         "a backup has brought our number back with its managers": (seen(6, US, version="9000"), 0, OVERWRITTEN),
@@ -45,14 +47,20 @@ CASES: dict[Owner, dict[str, tuple[SeenNumber, int | None, LastWrite | None]]] =
         "a person has set another number, and then ours again": (seen(6, "kubectl"), 6, ANSWERED),
         "a person was faster with the number that we sent": (seen(6, "kubectl"), 4, UNANSWERED),
         "a person scaled while the run waited for approval": (seen(5, "kubectl-edit"), 4, None),
-        "a GitOps tool has put its number back": (seen(4, "argocd-controller"), 6, ANSWERED),
-        "two tools apply the same number": (seen(4, "helm", "kustomize-controller"), 6, ANSWERED),
+        "Git has a new number": (seen(5, "argocd-controller"), 6, ANSWERED),
+        "kubectl scale back to the baseline": (seen(4, "kubectl"), 6, ANSWERED),
+        "a tool has repeated a person's number": (seen(4, "kubectl", "argocd-controller"), 6, ANSWERED),
         "kubectl scale to 0, which nobody owns": (seen(0), 6, ANSWERED),
         "nobody owns a newer number that we have not sent": (seen(7), 6, ANSWERED),
         "the controller's clock was set back": (seen(7, "kubectl", after_s=-3600), 6, ANSWERED),
         "a person has deleted the workload and applied it again": (seen(3, "kubectl", version="9000"), 6, ANSWERED),
         "a move was open during the upgrade": (seen(7, "kubectl"), 6, BEFORE_THE_UPGRADE),
         "the versions are no numbers": (seen(7, "kubectl", version="a1"), 6, ANSWERED),
+    },
+    Owner.REVERTED: {
+        "a GitOps tool has put its number back": (seen(4, "argocd-controller"), 6, ANSWERED),
+        "two tools apply the same number": (seen(4, "helm", "kustomize-controller"), 6, ANSWERED),
+        "Flux has upgraded a Helm release": (seen(4, "helm-controller"), 6, ANSWERED),
     },
     Owner.AUTOSCALER: {
         "it sizes the workload": (seen(9, "k3s", autoscaled=True), 6, ANSWERED),
@@ -89,7 +97,7 @@ CASES: dict[Owner, dict[str, tuple[SeenNumber, int | None, LastWrite | None]]] =
     ("owner", "case"), [(owner, case) for owner, cases in CASES.items() for case in cases], ids=str
 )
 def test_the_evidence_names_the_owner(owner: Owner, case: str) -> None:
-    assert owner_of(*CASES[owner][case]) is owner
+    assert owner_of(*CASES[owner][case], baseline=4) is owner
 
 
 @pytest.mark.parametrize(
@@ -97,7 +105,7 @@ def test_the_evidence_names_the_owner(owner: Owner, case: str) -> None:
     [
         (2, "argocd-controller", Owner.AMBIGUOUS),
         (3, "helm-controller", Owner.AMBIGUOUS),
-        (4, "argocd-controller", Owner.PERSON),
+        (4, "argocd-controller", Owner.REVERTED),
         (8, "kustomize-controller", Owner.PERSON),
         (2, "kubectl", Owner.PERSON),
         (2, "helm", Owner.PERSON),
@@ -106,4 +114,4 @@ def test_the_evidence_names_the_owner(owner: Owner, case: str) -> None:
 def test_a_gitops_tool_does_not_lower_the_baseline_of_a_drained_cluster(
     number: int, manager: str, owner: Owner
 ) -> None:
-    assert owner_of(seen(number, manager), 0, replace(ANSWERED, number=0), drained_from=4) is owner
+    assert owner_of(seen(number, manager), 0, replace(ANSWERED, number=0), baseline=4, away=True) is owner

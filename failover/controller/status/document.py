@@ -374,7 +374,7 @@ def _application_rows(
     single_writers = observed.single_by_volume()
     return [
         {
-            **_application_row(item, judgement, observed, moves, published[item.name], now),
+            **_application_row(item, judgement, observed, moves, published[item.name], desired.get(item.name), now),
             "torn": incomplete.get(item.name, ""),
             "intended": desired.get(item.name),
             "adaptive": why_not_adaptive(item, single_writers) is None,
@@ -403,6 +403,7 @@ def _application_row(
     observed: ObservedFleet,
     moves: Moves,
     published: Collection[ClusterName],
+    desired: rows.DesiredRow | None,
     now: Now,
 ) -> rows.ApplicationRow:
     clusters: list[rows.PlaceRow] = []
@@ -431,7 +432,7 @@ def _application_row(
                 "rollouts": rollout_rows(application, name, observed),
             }
         )
-    ready, wanted = _ready_and_needed(application.name, clusters, moves)
+    ready, wanted = _ready_and_needed(application.name, clusters, moves, desired["reverted"] if desired else 0)
     return {
         "name": application.name,
         "mode": application.mode.value,
@@ -460,12 +461,12 @@ def _workload_states(
 
 
 def _ready_and_needed(
-    name: ApplicationName, clusters: Sequence[rows.PlaceRow], moves: Moves
+    name: ApplicationName, clusters: Sequence[rows.PlaceRow], moves: Moves, reverted: int
 ) -> tuple[int, int]:
     """(ready replicas in clusters that serve clients, replicas that clients need).
 
     A cluster that a run moved the application away from counts for neither; replicas there are duplicates (I27). During a
-    run, and after an incomplete one, the need is the demand that the run was planned for.
+    run, and after an incomplete one, the need is the demand that the run was planned for. `reverted` replicas are needed too.
     """
     run = next(
         (
@@ -480,6 +481,7 @@ def _ready_and_needed(
     here = [item for item in clusters if home or (item["cluster"], name) not in moves.away]
     ready, wanted = sum(item["ready"] or 0 for item in here), sum(item["wanted"] or 0 for item in here)
     ready, wanted = without_prepared(name, moves.prepared, ready, wanted)
+    wanted += reverted
     part = next((one for one in run.plan.applications if one.application == name), None) if run else None
     if (
         part is not None

@@ -159,6 +159,7 @@ def _desired_state_row(found: DesiredState) -> document.DesiredRow:
         rebalancing_helps=found.rebalancing_helps,
         lopsided=list(map(_shortage_row, found.lopsided)),
         unclear=list(found.unclear),
+        reverted=found.reverted,
         names=names,
     )
 

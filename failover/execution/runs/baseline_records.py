@@ -220,8 +220,8 @@ def _with_replicas(
 ) -> BaselineRecord:
     """Updates the record after a step that sets replicas. A count that a person set meanwhile usually becomes the baseline."""
     progress, earlier = run.steps[step.id], known.replicas_write
-    drained_from = known.resting.replicas if step.cluster in run.plan.sources else 0
-    owner = owner_of(seen, known.set_to, earlier, drained_from=drained_from)
+    away = step.cluster in run.plan.sources
+    owner = owner_of(seen, known.set_to, earlier, baseline=known.resting.replicas, away=away)
     # A write that collides with ours, and goes a part of the same way, does not say how many replicas the cluster should keep.
     on_the_way = progress.collided and step.before < seen.number <= step.after
     # The single writer is leaving this cluster for its original one, whatever number it had here.

@@ -1,7 +1,7 @@
 """Finds replica counts that a person or tool (a Kubernetes field "manager") reverted after a run set them.
 
-For example, a run scales `shop` from 4 to 6, and Argo CD sets it back. failover reports that manager and does not repeat the
-change. A run notices a revert itself while waiting for new replicas; this module also finds later reverts and reverted
+For example, a run scales `shop` from 4 to 6, and Argo CD sets it back. failover reports that manager.
+A run notices a revert itself while waiting for new replicas; this module also finds later reverts and reverted
 scale-downs. It also applies failover's own changes to inventories (cached reads of a cluster) that predate them.
 """
 
@@ -44,7 +44,7 @@ class OverwrittenScale:
     def __str__(self) -> str:
         return (
             f"{self.manager} reverted a change of run {self.run}: it set {self.what} in cluster {self.cluster} "
-            f"from {self.set_to} back to {self.wanted}; failover does not repeat the change"
+            f"from {self.set_to} back to {self.wanted}"
         )
 
 

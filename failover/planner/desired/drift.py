@@ -56,6 +56,7 @@ from failover.planner.target.replica_targets import (
     grow_targets,
     shrink_targets,
 )
+from failover.planner.target.reverted import reverted_replicas
 from failover.planner.target.target import Targets, current_targets
 from failover.planner.target.whole_groups import partially_running_now
 from failover.planner.together.groups import runs_in_each, wanted
@@ -88,6 +89,8 @@ class DesiredState:
     names: Mapping[DNSName, frozenset[str]]
     stopped: bool
     """It was deployed with `replicas: 0`, so no client is expected to be served."""
+    reverted: int
+    """The replacement replicas that are missing because a delivery tool has removed them."""
 
 
 def find_drift(
@@ -113,7 +116,7 @@ def find_drift(
             if at_rest and not partially_running_now(fleet, application)
             else _targets(fleet, application, capacity)
         )
-        desired = _desired_state(fleet, application, duties, targets, untouched)
+        desired = _desired_state(fleet, application, duties, running, targets, untouched)
         emptied = {name for name, replicas in desired.target.items() if not replicas}
         differences = [
             one
@@ -154,7 +157,7 @@ def _targets(fleet: FleetView, application: Application, capacity: FleetCapacity
 
 
 def _desired_state(
-    fleet: FleetView, application: Application, duties: Duties, targets: Targets, capacity: FleetCapacity
+    fleet: FleetView, application: Application, duties: Duties, running: Targets, targets: Targets, capacity: FleetCapacity
 ) -> DesiredState:
     release, after = desired_release(fleet, application), replicas_after(fleet, targets)
     serving = {name for name, duty in duties.items() if duty is TrafficDuty.SERVES}
@@ -172,6 +175,7 @@ def _desired_state(
     }
     return DesiredState(
         stopped=is_stopped(fleet, application),
+        reverted=sum(sum(reverted_replicas(fleet, application, one).values()) for one in running.values()),
         own=own,
         target=target,
         starved=(*starved, *overloaded.values()),

@@ -53,6 +53,8 @@ class ClusterReplicas(Struct, frozen=True, kw_only=True):
     """Whether a person has set the replica count since it was recorded."""
     unclear: bool = False
     """The number differs from the record, and the evidence does not show who set it. The baseline stays."""
+    reverted_from: int = 0
+    """The replicas that failover had set, if a delivery tool has put the baseline or the former limits back since."""
 
     @property
     def added(self) -> int:
@@ -87,6 +89,8 @@ def cluster_replicas(
         return kept
     away, read_at = (cluster, application) in moves.away, now.wall_of(seen.taken_mono)
     owner = _owner_of_replicas(record, state, read_at, away=away)
+    if owner is Owner.REVERTED:
+        kept = structs.replace(kept, reverted_from=record.standing)
     if state.autoscaler is None:
         return _without_autoscaler(kept, record, state, owner, away=away)
     kept = _with_minimum(kept, record, SeenNumber.minimum_of(state.autoscaler, read_at))
@@ -100,8 +104,8 @@ def cluster_replicas(
 def _owner_of_replicas(
     record: BaselineRecord, state: WorkloadState, read_at: datetime, *, away: bool
 ) -> Owner:
-    seen, drained_from = SeenNumber.replicas_of(state, read_at), record.resting.replicas if away else 0
-    return owner_of(seen, record.set_to, record.replicas_write, drained_from=drained_from)
+    seen = SeenNumber.replicas_of(state, read_at)
+    return owner_of(seen, record.set_to, record.replicas_write, baseline=record.resting.replicas, away=away)
 
 
 def _without_autoscaler(
@@ -140,9 +144,11 @@ def _with_minimum(kept: ClusterReplicas, record: BaselineRecord, seen: SeenNumbe
     """Updates the recorded autoscaler limits. A minimum set by a person replaces the one that failover would restore."""
     if kept.limits is None:
         return kept
-    owner = owner_of(seen, record.expected_minimum, record.minimum_write)
+    owner = owner_of(seen, record.expected_minimum, record.minimum_write, baseline=kept.limits.minimum)
     if owner is Owner.STALE:
         return kept
+    if owner is Owner.REVERTED:
+        return structs.replace(kept, limits=None, found=record.set_to, reverted_from=record.standing)
     if owner is Owner.PERSON:
         return structs.replace(
             kept, limits=None, found=record.set_to, waived=kept.waived + max(0, kept.added)
@@ -156,7 +162,7 @@ def _autoscaled(
     """Returns the counts of an autoscaled workload. Only a raised minimum, or a start from a baseline of 0, counts as failover's
     change.
     """
-    if kept.limits is not None:
+    if kept.limits is not None or (kept.reverted_from and kept.resting):
         return structs.replace(kept, current=max(kept.resting, autoscaler.min_replicas, 1))
     if not record.resting.autoscaled and kept.resting < record.set_to <= autoscaler.min_replicas:
         return kept  # a deploy has brought the autoscaler, and holds our replicas by its minimum

@@ -22,6 +22,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.target.changes import replicas_after
 from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.target.missing import move_stuck, place_missing
+from failover.planner.target.reverted import restore_reverted
 from failover.planner.target.shares import scale_to_client_share, service_of, unlisted_but_needed
 from failover.planner.target.target import (
     Target,
@@ -52,6 +53,8 @@ def grow_targets(fleet: FleetView, application: Application, capacity: FleetCapa
     if kind is RunKind.PREPARATION:
         return GrownTargets(targets=targets)
     restore_baseline(fleet, application, targets, capacity)
+    if kind is RunKind.SYNC:
+        restore_reverted(fleet, application, targets, capacity)
     crowded = _capacity_refusal(fleet, application, targets, capacity)
     writers = fail_back_writers(fleet, application, targets)
     incomplete = complete_groups(fleet, application, targets, capacity)

@@ -132,7 +132,7 @@ def restore_baseline(
             state, lacking = fleet.state(cluster, target.ref), -target.replicas.at(cluster).added
             if state is None or lacking <= 0 or cluster not in target.goal:
                 continue
-            if cluster in homes or _may_grow(fleet, application, target, cluster, capacity):
+            if cluster in homes or may_grow(fleet, application, target, cluster, capacity):
                 usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(cluster)
                 allowed = lacking
                 if cluster not in homes and usual is not None and usual < target.goal[cluster] + lacking:
@@ -164,7 +164,7 @@ def would_run_partially(group: Group | None, targets: Targets, cluster: ClusterN
     )
 
 
-def _may_grow(
+def may_grow(
     fleet: FleetView, application: Application, target: Target, cluster: ClusterName, capacity: FleetCapacity
 ) -> bool:
     """Whether the workload may grow in the cluster.
