@@ -67,7 +67,7 @@ def steps_name(steps: Sequence[Step]) -> str:
     if len(records) == len(steps) and len({one.zone for one in records}) == 1:
         return step_name(replace(records[0], changes=tuple(each for one in records for each in one.changes)))
     if len(steps) <= NAMES_SHOWN:
-        return " and ".join(map(step_name, steps))
+        return " and ".join(dict.fromkeys(map(step_name, steps)))
     return f"{step_name(steps[0])} and {counted(len(steps) - 1, 'more step')}"
 
 

@@ -60,6 +60,7 @@ from failover.planner.steps.split import split_large_steps
 from failover.planner.summary import summarize_plan
 from failover.planner.target.baseline_recording import baseline_rows
 from failover.planner.target.lost_moves import stranded_writers
+from failover.planner.target.unread_demand import assumed_demands, with_assumption_noted, with_demands
 from failover.planner.together.groups import published_in
 from failover.planner.together.placing import Cases, place_together
 
@@ -78,6 +79,8 @@ def plan(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
         return plan_zone_run(fleet)
     if leaves_replicas := moves_only_clients(fleet) and not request.keep_running:
         fleet = view_fleet(fleet.snapshot, policy, replace(request, keep_running=True))
+    if assumed := assumed_demands(fleet):
+        fleet = with_demands(fleet, assumed)
     refusals = _run_refusals(fleet)
     if request.run_kind is RunKind.FAILBACK:
         return _plan_return(fleet, snapshot.suspensions, refusals)
@@ -97,7 +100,7 @@ def plan(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
         )
     if request.run_kind is RunKind.PREPARATION:
         parts = [only_additions(fleet, part) for part in parts]
-    parts = [_finalize_part(fleet, part) for part in parts]
+    parts = [with_assumption_noted(_finalize_part(fleet, part), assumed) for part in parts]
     parts = parts if refusals else with_databases(fleet, parts)
     if leaves_replicas:
         parts = [with_replicas_left(fleet, part) for part in parts]

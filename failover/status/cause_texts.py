@@ -8,6 +8,7 @@ from failover.model.text import capitalised, join_abbreviated, one_line, without
 from failover.status.condition import Condition, Rank, Severity
 from failover.status.document import ApplicationRow, FailureRow, Status
 from failover.status.kind import CausePart, PersonNeeded
+from failover.status.of_applications import STOP_REVERTS, reverted_applications, sync_after_revert
 from failover.status.of_databases import NO_WRITER
 from failover.status.times import seconds_of
 
@@ -55,7 +56,9 @@ def summary_of(status: Status, facts: CauseFacts) -> str:
         clauses += [f"the last was {one['writer']}" for one in rows if one["writer"] and not one["writes"]]
     if facts.lead.kind.part < CausePart.DRIFT and facts.key.startswith("application/"):
         clauses += [_brief(one) for one in facts.symptoms if one.code == "rollout-stopped"][:1]
-    if facts.overloaded:
+    if reverted := _reverted(status, facts):
+        clauses.append(f"a delivery tool removed replacement replicas of {join_abbreviated(reverted, NAMED)}")
+    elif facts.overloaded:
         failures = (
             _how_requests_fail(row, one)
             for row in status["applications"]
@@ -74,6 +77,17 @@ def summary_of(status: Status, facts: CauseFacts) -> str:
             if one.kind.part is CausePart.DATABASE and one.rank is Rank.OUTAGE
         ]
     return one_line("; ".join(clauses), SUMMARY_MAX)
+
+
+def _reverted(status: Status, facts: CauseFacts) -> list[str]:
+    """The applications whose replacements for this loss were reverted."""
+    names = reverted_applications(status) if facts.lead.kind.part in REQUESTS_FAIL else []
+    return [
+        one["name"]
+        for one in status["applications"]
+        if one["name"] in names and (facts.key.startswith("region/") or one["name"] in facts.applications)
+        if any(place["cluster"] in facts.clusters for place in one["clusters"])
+    ]
 
 
 def _brief(condition: Condition) -> str:
@@ -147,6 +161,9 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
         return CauseAdvice(_describe_decision(status, request), command or _explain(facts), request.runbook)
     if lead.kind.part is CausePart.ZONE:
         return _zone_advice(status, facts)
+    if reverted := _reverted(status, facts):
+        commands = (*sync_after_revert(status, reverted), _command(request or lead) or _explain(facts))
+        return CauseAdvice(STOP_REVERTS, commands[0], "not-enough-room")
     if facts.overloaded:
         doing = "Add capacity or shed load: moving more clients would make it worse."
         return CauseAdvice(doing, f"failover explain {facts.overloaded[0]}", "not-enough-room")

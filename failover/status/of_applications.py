@@ -41,6 +41,7 @@ OUTAGE_RUN_KINDS = frozenset({"preparation", "steering", "evacuation"})
 MISSED_JOB_PAGES_S = 900.0
 """How long a scheduled drain, failback, rebalancing or deploy pages after it failed or was missed. Then it warns."""
 DRIFT_SHOWN_MAX = 5
+STOP_REVERTS = "First stop the tool from resetting replica counts; `failover validate --live` says how."
 _FIRST_CLAUSE_ENDS = re.compile(r"; |(?<=steered): |(?<=be changed): |\. (?![a-z]|(?:A|AAAA|CNAME) )")
 """Finds the end of a message's first clause, ignoring the trailing dot of a DNS name."""
 
@@ -195,9 +196,9 @@ def reverted_scale_conditions(status: Status, found: list[OutagePlace]) -> Itera
     needed = [
         text for cluster, _, text in rows if cluster["serves"] and any(name in text for name in answers)
     ]
-    short = [one["name"] for one in status["applications"] if _reverted_replicas(one)]
+    short = reverted_applications(status)
     remedy = (
-        "Stop the delivery tool from resetting replica counts (`failover validate --live` says how), then restore them:"
+        STOP_REVERTS
         if short
         else "If that was a mistake, correct the count where it was set, for example in Git or with `kubectl scale`."
     )
@@ -211,14 +212,21 @@ def reverted_scale_conditions(status: Status, found: list[OutagePlace]) -> Itera
             f"{cluster['name']}/{number}",
             severity=DEFAULT if text in needed else INFO,
             sentence=sentence,
-            commands=tuple(f"failover sync {name}" for name in short[:DRIFT_SHOWN_MAX] if task),
+            commands=sync_after_revert(status, short) if task else (),
             shown=Shown.TASK if task else DEFAULT,
         )
 
 
-def _reverted_replicas(application: ApplicationRow) -> int:
-    desired = application.get("intended")
-    return desired.get("reverted", 0) if desired else 0
+def reverted_applications(status: Status) -> list[str]:
+    """The applications that lack replacement replicas because a delivery tool has removed them."""
+    rows = status["applications"]
+    return [one["name"] for one in rows if (desired := one.get("intended")) and desired.get("reverted")]
+
+
+def sync_after_revert(status: Status, names: list[str]) -> tuple[str, ...]:
+    """The commands that restore reverted replicas. An application that was never moved needs its evacuation instead."""
+    offered = {one["command"] for one in status.get("differences", ()) if one["code"] in FIXED_BY_SYNC}
+    return tuple(one for name in names if (one := f"failover sync {name}") in offered)[:DRIFT_SHOWN_MAX]
 
 
 def _outage_response_runs(status: Status) -> Iterator[str]:

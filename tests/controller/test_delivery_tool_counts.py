@@ -6,6 +6,7 @@ import pytest
 
 from failover.lab.fakes.workloads import HPA_CONTROLLER
 from failover.lab.virtual import VirtualClock, run_virtual
+from failover.model.errors import Refused
 from failover.model.inventory import Autoscaler
 from failover.model.policy import Mode, OnShortage, PlacementRule, Workload, WorkloadRef
 from failover.model.records import RecordSet, RecordType
@@ -109,7 +110,6 @@ def test_reverted_replicas_are_missing_until_a_sync(counts: tuple[int, ...], mov
         await lose_north(fleet)
         apply(fleet, SOUTH, counts[1], tool)
         assert await counted(fleet) == (total - 2 * (moved - counts[1]), total)
-        print(shown(fleet.controller, wide=False))
         assert "too-few-replicas" in told(fleet)[1]
         assert "failover sync shop" in shown(fleet.controller, wide=False)
         await start(fleet, "sync")
@@ -178,17 +178,43 @@ def test_an_autoscaler_ends_with_the_limits_in_git(case: str, usual: int) -> Non
     run_virtual(story())
 
 
-@pytest.mark.parametrize("ready_s", [1, 20])
-def test_fight(ready_s) -> None:
+@pytest.mark.parametrize(("usual", "ready_s"), [(6, 1), (0, 20)], ids=["after each run", "during each run"])
+def test_automation_slows_down_against_self_heal_and_status_names_the_cause(usual: int, ready_s: int) -> None:
     async def story() -> None:
-        fleet = await delivered(6, 0 if ready_s > 1 else 6, mode=Mode.AUTO, refs=(WEB, API))
+        fleet = await delivered(6, usual, mode=Mode.AUTO)
         fleet.clusters[SOUTH].ready_s = ready_s
         fleet.kill_cluster(NORTH)
-        for i in range(60):
+        for _ in range(40):
             await fleet.clock.sleep(5)
-            apply(fleet, SOUTH, 0 if ready_s > 1 else 6)
-        print([r.state.value for r in runs(fleet)], told(fleet))
-        print(shown(fleet.controller, wide=False));print(shown(fleet.controller))
+            apply(fleet, SOUTH, usual)
+        assert 3 <= len(runs(fleet)) <= 7
+        await fleet.until(
+            lambda: "a delivery tool removed" in shown(fleet.controller, wide=False), seconds=30, step=5
+        )
+        screen = shown(fleet.controller, wide=False)
+        assert f" {usual}/{6 + usual} " in screen
+        assert ("failover sync shop" if usual else "failover evacuate region/north") in screen
+        assert "south-1 and the wait" not in shown(fleet.controller)
+        await fleet.until(lambda: fleet.replicas(WEB)[SOUTH][1] == 6 + usual, seconds=300, step=5)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("on_shortage", [OnShortage.PARTIAL, OnShortage.HOLD])
+def test_a_person_starts_the_standby_of_a_cluster_that_was_never_read(on_shortage: OnShortage) -> None:
+    async def story() -> None:
+        fleet = await delivered(6, 0, refs=(WEB, API), dead=True, on_shortage=on_shortage)
+        if holds := on_shortage is OnShortage.HOLD:
+            with pytest.raises(Refused, match="capacity-floor"):
+                await start(fleet, "evacuation", domain="region/north")
+        await start(fleet, "evacuation", domain="region/north", overrides=["capacity-floor"] * holds)
+        await ended(fleet)
+        assert fleet.addresses("example-test", NAME) == ("198.51.100.21",)
+        assert fleet.replicas(WEB)[SOUTH] == fleet.replicas(API)[SOUTH] == (1, 1)
+        assert not (await start(fleet, "sync")).get("run")
+        await fail_back(fleet)
+        assert wanted(fleet) == [6, 0, 0]
         await fleet.stop()
 
     run_virtual(story())

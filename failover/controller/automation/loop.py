@@ -37,6 +37,7 @@ from failover.execution.guards.admission import (
 )
 from failover.execution.guards.evidence import source_verdicts, still_failing
 from failover.execution.guards.ongoing_outages import completes_manual_failover
+from failover.execution.guards.repeated_scales import repeated_scale_refusals
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.step_gate import is_superseded
@@ -240,6 +241,7 @@ class AutomationLoop:
             self._record_refusals(case, with_evacuate_command(waiting, plan))
             return
         refusals = (*plan.refusals, *check_run(plan, context.guard_context(), actor=AUTOMATION))
+        refusals = refusals or tuple(repeated_scale_refusals(plan, context.history.runs, context.now().wall))
         self._record_refusals(case, with_evacuate_command((*held, *refusals, *left_out, *held_back), plan))
         if refusals or not await self._replicas_still_pending(plan):
             return

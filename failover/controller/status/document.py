@@ -374,7 +374,9 @@ def _application_rows(
     single_writers = observed.single_by_volume()
     return [
         {
-            **_application_row(item, judgement, observed, moves, published[item.name], desired.get(item.name), now),
+            **_application_row(
+                item, judgement, observed, moves, published[item.name], desired.get(item.name), now
+            ),
             "torn": incomplete.get(item.name, ""),
             "intended": desired.get(item.name),
             "adaptive": why_not_adaptive(item, single_writers) is None,
@@ -432,7 +434,9 @@ def _application_row(
                 "rollouts": rollout_rows(application, name, observed),
             }
         )
-    ready, wanted = _ready_and_needed(application.name, clusters, moves, desired["reverted"] if desired else 0)
+    ready, wanted = _ready_and_needed(
+        application.name, clusters, moves, desired.get("reverted", 0) if desired else 0
+    )
     return {
         "name": application.name,
         "mode": application.mode.value,
@@ -466,7 +470,8 @@ def _ready_and_needed(
     """(ready replicas in clusters that serve clients, replicas that clients need).
 
     A cluster that a run moved the application away from counts for neither; replicas there are duplicates (I27). During a
-    run, and after an incomplete one, the need is the demand that the run was planned for. `reverted` replicas are needed too.
+    run, and after an incomplete one, the need is the demand that the run was planned for.
+    `reverted` replicas are needed too, unless those that they replaced still count.
     """
     run = next(
         (
@@ -481,7 +486,7 @@ def _ready_and_needed(
     here = [item for item in clusters if home or (item["cluster"], name) not in moves.away]
     ready, wanted = sum(item["ready"] or 0 for item in here), sum(item["wanted"] or 0 for item in here)
     ready, wanted = without_prepared(name, moves.prepared, ready, wanted)
-    wanted += reverted
+    wanted += max(0, reverted - sum(item["wanted"] or 0 for item in here if not item["serves"]))
     part = next((one for one in run.plan.applications if one.application == name), None) if run else None
     if (
         part is not None

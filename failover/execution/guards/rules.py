@@ -52,7 +52,7 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     ("stale-evidence", "I2", AUTOMATION, "automation acts only on recent probe results"),
     ("rate", "I8", AUTOMATION, ("automation fails over at most `perHour` regions per hour and `perDay` " "per day; regions that have recovered do not count")),
     ("overloaded", "I8", AUTOMATION, ("after one region has failed over, a second failing region may just be overloaded, so " "automation moves its traffic only if its control plane is down too")),
-    ("retry-later", "I8", AUTOMATION, "automation waits longer after each run that failed"),
+    ("retry-later", "I8", AUTOMATION, "automation waits longer after each run that failed, or whose replicas were removed again"),
     ("mode", "modes", AUTOMATION, "automation acts only if the application's `mode` allows it"),
     # suspended addresses
     ("not-adaptive", "modes", AUTOMATION, "an address is suspended only with `traffic: adaptive`, and never for a single writer, a database or an application `beside` one"),

@@ -157,7 +157,12 @@ def _targets(fleet: FleetView, application: Application, capacity: FleetCapacity
 
 
 def _desired_state(
-    fleet: FleetView, application: Application, duties: Duties, running: Targets, targets: Targets, capacity: FleetCapacity
+    fleet: FleetView,
+    application: Application,
+    duties: Duties,
+    running: Targets,
+    targets: Targets,
+    capacity: FleetCapacity,
 ) -> DesiredState:
     release, after = desired_release(fleet, application), replicas_after(fleet, targets)
     serving = {name for name, duty in duties.items() if duty is TrafficDuty.SERVES}
@@ -175,7 +180,7 @@ def _desired_state(
     }
     return DesiredState(
         stopped=is_stopped(fleet, application),
-        reverted=sum(sum(reverted_replicas(fleet, application, one).values()) for one in running.values()),
+        reverted=sum(sum(reverted_replicas(fleet, one).values()) for one in running.values()),
         own=own,
         target=target,
         starved=(*starved, *overloaded.values()),

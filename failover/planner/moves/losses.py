@@ -222,7 +222,7 @@ def _placement_request(
     if loss.unknown:
         notes[
             f"the replica count of {workload.ref} could not be read in a cluster that it is leaving; the number of "
-            "replacement replicas is based on how many replicas the workload was recorded to need"
+            "replacement replicas is an estimate"
         ] = None
     closed = (
         single and loss.replicas > 0 and (not may_move_writers(fleet) or stays_with_its_data(fleet, workload))

@@ -11,16 +11,12 @@ from failover.planner.target.target import Target, Targets, may_grow
 from failover.planner.together.groups import wanted
 
 
-def reverted_replicas(fleet: FleetView, application: Application, target: Target) -> dict[ClusterName, int]:
+def reverted_replicas(fleet: FleetView, target: Target) -> dict[ClusterName, int]:
     """The reverted replicas of each cluster, as far as a move still needs them and no autoscaler has made up for them."""
     rows = target.replicas.clusters
     if not any(one.reverted_from for one in rows.values()):
         return {}
-    running = {
-        name: max(target.change(name), 0) + wanted(fleet, name, target.ref)
-        for name in rows
-        if name in target.goal or (name, application.name) not in fleet.snapshot.away
-    }
+    running = {name: max(target.change(name), 0) + wanted(fleet, name, target.ref) for name in target.goal}
     found, missing = {}, target.needed - sum(running.values())
     for name in sorted(target.goal.keys() & rows.keys()):
         if (number := min(missing, rows[name].reverted_from - running[name])) > 0:
@@ -33,7 +29,7 @@ def restore_reverted(
 ) -> None:
     """Adds the reverted replicas to the targets, as far as they fit and the placement allows."""
     for target in targets.values():
-        for name, number in reverted_replicas(fleet, application, target).items():
+        for name, number in reverted_replicas(fleet, target).items():
             if not may_grow(fleet, application, target, name, capacity):
                 continue
             state = fleet.states[name, target.ref]

@@ -106,7 +106,8 @@ class RestingOracle(Oracle, ABC):
                 manager == "somebody" and bool(sent) and number <= sent[-1]
             )  # it collided with that write
             ever[name].add(number)
-            if self._looks_set_by_failover(name, ref, at, number):
+            repeated_by_tool = manager == "argocd" and sent[-1:] == [number]
+            if repeated_by_tool or self._looks_set_by_failover(name, ref, at, number):
                 found[name] = set(ever[name])
             else:
                 found[name] = {
