@@ -309,5 +309,7 @@ def _loss_forecast(row: Details) -> RegionLossForecast:
         return RegionLossForecast(
             region=region, icon="ask", sentence=f"{fits}, but too few vantages could detect the outage"
         )
+    if doubts := [*row.get("uncertain", ()), *row.get("unproven", ())]:
+        return RegionLossForecast(region=region, icon="ask", sentence=fits, aside=doubts[0])
     aside = f"{row['headroom_percent']:.0f} % {row['tightest']} left" if row["tightest"] else ""
     return RegionLossForecast(region=region, icon="up", sentence=fits, aside=aside)

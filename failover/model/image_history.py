@@ -17,11 +17,10 @@ EARLIER_MAX = 10
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImageHistory:
-    """The pod template got `images` no later than `since`, and no earlier than `after` if that is known."""
+    """The pod template got `images` no later than `since`."""
 
     images: Images
     since: datetime
-    after: datetime | None = later(None)
     earlier: tuple[tuple[Images, datetime], ...] = later(())
     """Recently replaced images, each with its end. Empty images stand for the time before the first read."""
     ran: Images = later(())
@@ -54,7 +53,7 @@ def with_images(
         return ImageHistory(images=state.images, since=since, earlier=(((), since),))
     since = max(since, unchanged_at or known.since)
     earlier = _ended(known, known.images, since)
-    return ImageHistory(images=state.images, since=since, after=unchanged_at, earlier=earlier, ran=known.ran)
+    return ImageHistory(images=state.images, since=since, earlier=earlier, ran=known.ran)
 
 
 def with_ready_replica(known: ImageHistory, at: datetime, *, rolled: bool, away: bool) -> ImageHistory:

@@ -26,6 +26,7 @@ from failover.planner.databases.leaving import plan_with_followers
 from failover.planner.databases.parts import with_databases
 from failover.planner.databases.together import sort_by_dependencies
 from failover.planner.desired.missing_workloads import with_missing_workloads
+from failover.planner.desired.served_release import with_release_note
 from failover.planner.failback.at_once import plan_return_at_once
 from failover.planner.failback.shared_capacity import plan_failbacks
 from failover.planner.fleet_view import FleetView, view_fleet
@@ -287,7 +288,10 @@ def _plan_return(fleet: FleetView, suspensions: Suspensions, refusals: tuple[Ref
     if not made.applications and moved.isdisjoint(fleet.request.applications or moved):
         return restore
     return replace(
-        made, applications=(*made.applications, *restore.applications), steps=(*made.steps, *restore.steps)
+        made,
+        applications=(*made.applications, *restore.applications),
+        steps=(*made.steps, *restore.steps),
+        overridden=restore.overridden,
     )
 
 
@@ -481,7 +485,7 @@ def _assemble(
 ) -> Plan:
     """Joins the applications' parts into one `Plan`, and adds the verdicts, assumptions and reasons."""
     request = fleet.request
-    parts = [with_connection_drain(fleet, part) for part in parts]
+    parts = [with_connection_drain(fleet, with_release_note(fleet, part)) for part in parts]
     parts = parts if refusals or request.run_kind.removes_objects else with_cron_jobs(fleet, parts)
     parts = with_missing_workloads(fleet, parts)
     steps = renumber_shed_steps(step for part in parts for step in part.steps)

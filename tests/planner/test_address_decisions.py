@@ -141,7 +141,11 @@ CASES = {
     "two relapses, 239 s": (fleet(passes(239) | suspended(DEAD, 900, relapses=2)), "proving"),
     "two relapses, 240 s": (fleet(passes(240) | suspended(DEAD, 900, relapses=2)), "recovered 100"),
     "scaled down": (fleet(suspended(DEAD, 900), ready=(1, 6, 6)), "not-ready"),
-    "old version": (fleet(suspended(DEAD, 900) | {"other_version": True}), "not-ready"),
+    "old version": (fleet(suspended(DEAD, 900) | {"other_version": "web:1"}), "not-ready"),
+    "old version, needed": (
+        fleet(suspended(DEAD, 900) | {"other_version": "web:1"}, fails(0.2)),
+        "needed 100",
+    ),
     "first stage": (fleet(suspended(DEAD, 900, weights=True)), "stage 10"),
     "a stage lasts": (fleet(suspended(DEAD, 80, weights=True, percent=10)), "proving"),
     "last stage": (fleet(suspended(DEAD, 90, weights=True, percent=50)), "recovered 100"),

@@ -13,6 +13,8 @@ from failover.model.text import counted, join_abbreviated
 
 ITEMS_SHOWN_MAX = 3
 ANSWERS = {True: "yes", False: "NO", None: "unknown"}
+DOUBTS = ("uncertain", "unproven")
+"""Answers that replace a yes, and change no exit code."""
 
 
 def show(found: dict[str, Any], output: render.Format) -> int:
@@ -26,8 +28,10 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
     """Print the table of assumed losses, then the warnings and the objectives that would be missed."""
     _show_losses(found["outcomes"], wide=wide)
     _show_clients(found["outcomes"], wide=wide)
-    doubts = dict.fromkeys(one for item in found["outcomes"] for one in item.get("uncertain", ()))
-    for sentence in (*(f"uncertain: {one}" for one in doubts), *found.get("notes", ())):
+    doubts = dict.fromkeys(
+        f"{key}: {one}" for key in DOUBTS for item in found["outcomes"] for one in item.get(key, ())
+    )
+    for sentence in (*doubts, *found.get("notes", ())):
         render.paragraph(f"! {sentence}")
     for sentence in found["unknown"]:
         render.paragraph(f"! cannot receive replicas: {sentence}")
@@ -53,10 +57,20 @@ def _show(found: dict[str, Any], *, wide: bool) -> None:
     for sentence in (*found.get("unseen_losses", ()), *found.get("needed_vantages", ())):
         render.paragraph(f"! {sentence}")
     render.line()
+    explained = {
+        item["domains"][0]
+        for item in found["outcomes"]
+        if item.get("names") and not item["short"] and len(item["domains"]) == 1
+    }
     for item in found["broken"]:
+        why = (
+            "see above"
+            if item["domain"] in explained
+            else f"`failover plan --assume-down {item['domain']}` shows why"
+        )
         render.paragraph(
             f"! {item['application']} would not survive the loss of {item['domain']}, although the policy "
-            f"requires it to (`failover plan --assume-down {item['domain']}` shows why)"
+            f"requires it to ({why})"
         )
     for item in found["unshown"]:
         render.paragraph(
@@ -85,7 +99,7 @@ def _show_losses(outcomes: list[dict[str, Any]], *, wide: bool) -> None:
     rows = [
         [
             " + ".join(item["domains"]),
-            "uncertain" if item["survives"] and item.get("uncertain") else ANSWERS[item["survives"]],
+            next((key for key in DOUBTS if item["survives"] and item.get(key)), ANSWERS[item["survives"]]),
             item["lost"],
             item["replaced"],
             item["waiting"] or "-",

@@ -14,6 +14,7 @@ from failover.controller.automation.attempts import Attempts
 from failover.controller.automation.jobs import AutomationJob, Proposal
 from failover.controller.automation.outages import domain_of
 from failover.controller.automation.standby import has_one_active_cluster
+from failover.controller.decisions.addresses import fleet_as_sent
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import automation_blockers, select_applications
 from failover.execution.guards.guard_context import GuardContext
@@ -28,6 +29,7 @@ from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, TrafficOrder
 from failover.model.steps import is_change
 from failover.planner import plan as make_plan
+from failover.planner.desired.versions import why_other_version
 from failover.planner.placement.eligibility import cordon_of
 
 BRIEF = timedelta(minutes=2)
@@ -124,7 +126,7 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
         return None
 
     def _is_fit(self, application: Application, cluster: ClusterName) -> bool:
-        """Whether the cluster has ready replicas of the desired version, and is not cordoned."""
+        """Whether the cluster has ready replicas, and is not cordoned."""
         context, observed = self.context, self.context.observed
         running = [
             ref for ref in application.workloads_at(cluster) if observed.requested_replicas(cluster, ref)
@@ -132,13 +134,23 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
         return (
             (bool(running) or not application.entries)
             and all(observed.ready_at(cluster, ref) for ref in running)
-            and (cluster, application.name) not in context.other_versions()
             and cordon_of(context.policy.fleet.cluster(cluster), context.operator_state.cordons) is None
+        )
+
+    def _with_fit_version(self, returns: Sequence[DueReturn]) -> frozenset[ApplicationName]:
+        """The applications that would return to the desired version, or whose clients fail elsewhere."""
+        fleet, due = fleet_as_sent(self.context), {one.application: one for one in returns}
+        return frozenset(
+            application.name
+            for application in fleet.policy.applications
+            if (one := due.get(application.name))
+            if one.at_once or not any(why_other_version(fleet, application, name) for name in one.sources)
         )
 
     async def plan(self, returns: tuple[DueReturn, ...]) -> Proposal | None:
         context, sources, at_once = self.context, returns[0].sources, returns[0].at_once
-        names = frozenset(one.application for one in returns)
+        if not (names := self._with_fit_version(returns)):
+            return None
         reason = f"{', '.join(sources)} has recovered" + (", and clients fail elsewhere" if at_once else "")
         abort = AbortRequested(actor=AUTOMATION, reason=reason, gives_way_to="failback")
         if waiting := [

@@ -15,6 +15,7 @@ from failover.model.suspension_waits import SuspensionWait, SuspensionWaitCause
 from failover.model.suspensions import why_not_adaptive
 from failover.model.verdict import VerdictKind
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.desired.versions import why_other_version
 from failover.planner.fleet_view import FleetView
 from failover.planner.suspensions.decision import ShiftStarts, decide_addresses
 from failover.planner.suspensions.situation import AddressPlace, AddressSituation, WorkloadSupply
@@ -119,7 +120,7 @@ def _situation(context: Context, fleet: FleetView, application: Application) -> 
             answers=fleet.probes.serves(one, application),
             lost=fleet.kind(one) is VerdictKind.DOWN,
             strained=(gauge := context.strain.get((name, one))) is not None and gauge.is_strained(now.mono),
-            other_version=(one, name) in fleet.snapshot.other_versions,
+            other_version=why_other_version(fleet, application, one) if one in suspensions else "",
             suspension=suspensions.get(one),
         )
         for one in clusters

@@ -173,6 +173,11 @@ class Commands:
         """Compute the effect of losing each domain, from the fleet's current state."""
         await self._refresh()
         asked = [find_domain(self._context.policy.fleet, text) for text in request.domains]
+        policy = self._context.policy
+        namespaces = {
+            one.ref.namespace for application in policy.applications for one in application.workloads
+        }
+        await self._context.observed.workload_lists.refresh(policy, namespaces)
         judgement = await self._judgement()
         found = await self._context.survivability(
             asked, pairs=request.pairs, judgement=judgement, clients=True

@@ -86,14 +86,18 @@ def survivability_refusals(outcome: LossOutcome, moves: Collection[str]) -> Iter
         for one in outcome.short
         if one.application in moves
     ]
-    reasons += [one.sentence for one in outcome.names if one.certain and one.application in moves]
+    reasons += [
+        one.sentence
+        for one in outcome.names
+        if (one.certain or one.other_release) and one.application in moves
+    ]
     reasons += [
         one.sentence for one in outcome.databases if one.copy is None and set(one.applications) & set(moves)
     ]
     reasons += ["too few vantages would remain to detect the outage"] * (not outcome.witnessed)
     reasons += [f"{join_abbreviated(outcome.unseen)} could not be read recently"] * bool(outcome.unseen)
     if reasons:
-        sentence = f"the loss of {outcome.domains[0]} would not be survived: {join_abbreviated(reasons, 3)}"
+        sentence = f"the loss of {outcome.domains[0]} would not be survived: {join_abbreviated(dict.fromkeys(reasons), 3)}"
         yield Refusal(code="not-survived", sentence=sentence)
 
 

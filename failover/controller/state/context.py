@@ -508,7 +508,14 @@ class Context:
         judgement: Judgement | None = None,
     ) -> Survivability:
         """What the loss of each domain would mean. Computed by the `Compute` port, so that probes and the lease do not wait."""
-        ask = partial(survivability, controllers=tuple(self.controllers()), pairs=pairs, clients=clients)
+        unlisted = self.observed.workload_lists.unlisted(self.policy)
+        ask = partial(
+            survivability,
+            unlisted=unlisted,
+            controllers=tuple(self.controllers()),
+            pairs=pairs,
+            clients=clients,
+        )
         return await self.ports.compute.run(ask, self.snapshot(judgement), self.policy, tuple(domains))
 
     def judgement_for(self, run: Run) -> Judgement:

@@ -81,6 +81,7 @@ def _outcome_row(item: LossOutcome) -> dict[str, Any]:
         "need_new_nodes": list(item.need_new_nodes),
         "names": list(dict.fromkeys(one.sentence for one in item.names)),
         **({"uncertain": list(item.uncertain)} if item.uncertain else {}),
+        **({"unproven": list(item.unproven)} if item.unproven else {}),
         **({"clients": {name: dict(one) for name, one in item.clients.items()}} if item.clients else {}),
         **({"databases": to_plain(item.databases)} if item.databases else {}),
     }

@@ -16,6 +16,7 @@ from failover.model.reasons import Refusal
 from failover.model.steps import ScaleStep, Step
 from failover.model.text import join_abbreviated
 from failover.planner.desired.names import ReplicaCounts
+from failover.planner.desired.served_release import missed_release
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.cluster_work import webhook_wait_step, work_in_cluster
 from failover.planner.objects.holds import obstacles_in
@@ -57,6 +58,29 @@ def desired_release(fleet: FleetView, application: Application) -> Release | Non
     return (
         release if release is not None and fleet.unproven.get(application.name) != release.version else None
     )
+
+
+def why_other_version(fleet: FleetView, application: Application, cluster: ClusterName) -> str:
+    """How the cluster differs from the desired version, whichever tool delivers it; "" if it is not known to differ."""
+    if (cluster, application.name) in fleet.snapshot.other_versions:
+        return f"{cluster} lacks the version of {application.name} that was deployed last"
+    return str(missed_release(fleet, application, cluster) or "")
+
+
+def refuse_missed_release(
+    fleet: FleetView, application: Application, clusters: Iterable[ClusterName]
+) -> Refusal | None:
+    """Refuse to return clients to a release that failover cannot update, unless they fail where they are."""
+    for cluster in () if fleet.request.at_once else sorted(clusters):
+        if found := missed_release(fleet, application, cluster):
+            sentence = (
+                f"clients would return to another release: {found}; deliver the same release to both first"
+            )
+            refusal = Refusal(
+                code="version", sentence=sentence, application=application.name, overridable=True
+            )
+            return None if fleet.overridden(refusal) else refusal
+    return None
 
 
 def missing_objects_in(

@@ -20,7 +20,7 @@ from failover.model.text import join_abbreviated
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import need_during_drain, service
 from failover.planner.desired.names import AfterPlan, duties_of, serving_workloads
-from failover.planner.desired.versions import VersionUpdate, plan_version_update
+from failover.planner.desired.versions import VersionUpdate, plan_version_update, refuse_missed_release
 from failover.planner.failback.rows import (
     capacity_of,
     missing_workload_refusals,
@@ -87,6 +87,9 @@ def plan_failback(
     refusal = growth.refusal or _refuse_too_small(fleet, application, targets)
     refusal = refusal or refuse_lowered_baseline(fleet, application, targets)
     refusal = refusal or next(iter(renewal.refusals if fleet.sources else ()), None) or ramp.refusal
+    refusal = refusal or refuse_missed_release(
+        fleet, application, _serving_again(fleet, application, targets, ramp)
+    )
     held_back = (
         ()
         if refusal
@@ -139,6 +142,15 @@ def plan_failback(
         targets=targets,
         withheld=listed - published_in(fleet, application, ramp.net),
     )
+
+
+def _serving_again(
+    fleet: FleetView, application: Application, targets: Targets, ramp: Ramp
+) -> frozenset[ClusterName]:
+    """The returning clusters that get clients. A standby gets none."""
+    if application.dns:
+        return fleet.sources and fleet.sources & published_in(fleet, application, ramp.net)
+    return frozenset(name for name in fleet.sources if any(one.goal.get(name) for one in targets.values()))
 
 
 def _refuse_too_small(fleet: FleetView, application: Application, targets: Targets) -> Refusal | None:

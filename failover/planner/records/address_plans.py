@@ -19,6 +19,7 @@ from failover.model.suspensions import (
     reachable_percent,
 )
 from failover.model.zones import DNSName
+from failover.planner.desired.versions import refuse_missed_release
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.addresses import failing_values
 from failover.planner.records.record_changes import (
@@ -181,6 +182,7 @@ def address_plan(fleet: FleetView, parts: Sequence[ApplicationSteps], domain: Do
         reasons=tuple({one.cluster: describe_order(one) for one in orders}.values()),
         assumptions=assumptions_of(fleet.policy.generation, (), steps, frozenset()),
         overrides=tuple(sorted(set(fleet.request.overrides))),
+        overridden=tuple(sorted(fleet.overrides_used)),
         resting=(),
     )
 
@@ -199,7 +201,7 @@ def restored_by_person(
     asked = fleet.request.applications
     for application in fleet.policy.applications if known and fleet.request.by_person else ():
         name = application.name
-        orders = (
+        orders = tuple(
             AddressOrder(
                 application=name,
                 cluster=cluster,
@@ -211,7 +213,10 @@ def restored_by_person(
             if name not in moved and (not asked or name in asked)
             if (name, cluster) in known and known[name, cluster].active
         )
-        found = [address_change(fleet, application, one, known) for one in orders]
+        refusal = refuse_missed_release(fleet, application, (one.cluster for one in orders))
+        found: list[AddressChange | Refusal] = (
+            [refusal] if refusal else [address_change(fleet, application, one, known) for one in orders]
+        )
         if changes := [one for one in found if isinstance(one, AddressChange)]:
             yield address_part(fleet, application, changes)
         elif found and isinstance(found[0], Refusal):

@@ -52,7 +52,9 @@ def _decide_when_proven(
         return SuspensionWait(cause=SuspensionWaitCause.STILL_FAILING, sentence="its checks do not pass yet")
     later = (one for one in RETURN_STAGES if one > standing.percent)
     percent = min(later, default=100) if standing.has_weights else 100
-    if place.other_version or _load(situation, place, percent) * MIN_READY_SHARE > 1:
+    if place.other_version:
+        return SuspensionWait(cause=SuspensionWaitCause.NOT_READY, sentence=place.other_version)
+    if _load(situation, place, percent) * MIN_READY_SHARE > 1:
         return SuspensionWait(
             cause=SuspensionWaitCause.NOT_READY,
             sentence="too few replicas of the desired version are ready there",
@@ -92,8 +94,8 @@ def _load(situation: AddressSituation, place: AddressPlace, percent: int) -> flo
 
 
 def _is_needed(situation: AddressSituation, place: AddressPlace, standing: Suspension) -> bool:
-    """Whether clients would clearly do better here than where they are."""
-    if place.other_version or not place.answers:
+    """Whether clients would clearly do better here than where they are. Only failing clients justify another version."""
+    if not place.answers:
         return False
     others, passes = situation.others(place), place.health.passing_since_mono is not None
     expected = place.failing
@@ -103,4 +105,6 @@ def _is_needed(situation: AddressSituation, place: AddressPlace, standing: Suspe
     expected = max(expected, 1 - 1 / max(1.0, _load(situation, place, 100) * MIN_READY_SHARE))
     if failing_share(others) > min(CLEARLY_TIMES * expected, (1 + expected) / 2):
         return True
-    return not expected and any(one.strained for one in others) and bool(short_workloads(situation, place))
+    if expected or place.other_version:
+        return False
+    return any(one.strained for one in others) and bool(short_workloads(situation, place))

@@ -31,7 +31,8 @@ class AddressPlace:
     """Its API server is down too, which no overload explains."""
     strained: bool = False
     """It shows the first signs of overload."""
-    other_version: bool = False
+    other_version: str = ""
+    """How it differs from the desired version."""
     suspension: Suspension | None = None
     """The latest one, which may have ended."""
 

@@ -22,6 +22,7 @@ from failover.model.policy import Application, OnShortage, Policy, WorkloadRef
 from failover.model.snapshot import Snapshot, cordoned_vantages
 from failover.planner.databases.surviving import LostWriter, lost_writers
 from failover.planner.desired.missing_workloads import uncertain_after_loss
+from failover.planner.desired.policy_updates import Unlisted
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
 from failover.planner.placement.adapter import kept_replicas
@@ -39,6 +40,7 @@ from failover.planner.what_if.after_a_loss import (
     uncounted_rules,
 )
 from failover.planner.what_if.successors import takeover_obstacles
+from failover.planner.what_if.takeover import TakeoverAnswer, Takeovers
 from failover.planner.what_if.unmoved_names import UnmovedName, unmoved_names
 from failover.planner.what_if.witnesses import (
     BlindVantages,
@@ -89,10 +91,12 @@ class LossOutcome:
     need_new_nodes: tuple[ApplicationName, ...] = ()
     """Applications whose survival relies on nodes that clusters add."""
     names: tuple[UnmovedName, ...] = ()
-    """DNS names that would keep clients at the lost clusters, or might, and what the next leader could not move."""
+    """DNS names that would keep clients at the lost clusters, or might, and other obstacles to the move."""
     databases: tuple[LostWriter, ...] = ()
     uncertain: tuple[str, ...] = ()
-    """Why replicas that were counted as placed may find no node."""
+    """Why replicas that were counted as placed may find no node, or may not serve."""
+    unproven: tuple[str, ...] = ()
+    """Sentences about standbys that would start images which were never seen to run there."""
     clients: ClientShares = field(default_factory=dict)
     """Each cluster's share of the clients after the loss. Filled only on request."""
     broken_by_checks: tuple[ApplicationName, ...] = ()
@@ -155,11 +159,12 @@ def survivability(
     pairs: bool = False,
     clients: bool = False,
     controllers: Sequence[LiveControllerState] = (),
+    unlisted: Sequence[Unlisted] = (),
 ) -> Survivability:
     """Simulates the loss of each of these domains, by default all. `pairs`: also of every two domains of one kind.
 
     `controllers`: the loss of the leader's region is survived only if the next leader could act. `clients`: also work out each
-    cluster's share of the clients afterwards.
+    cluster's share of the clients afterwards. `unlisted`: the workloads that the policy does not protect.
     """
     nothing = PlanRequest(
         run_kind=RunKind.EVACUATION,
@@ -177,11 +182,11 @@ def survivability(
         for name, cause in last_resorts(fleet, application).items()
         if fleet.carries(name)
     }
-    found = _survivability(replace(fleet, unable=frozenset(causes)), asked, controllers)
+    found = _survivability(replace(fleet, unable=frozenset(causes)), asked, controllers, unlisted)
     found = _with_details(fleet, found, clients=clients)
     if not causes:
         return found
-    passing = _survivability(fleet, asked, controllers) if found.broken else found
+    passing = _survivability(fleet, asked, controllers, unlisted) if found.broken else found
     return replace(
         found,
         outcomes=tuple(
@@ -202,14 +207,21 @@ def _with_details(fleet: FleetView, found: Survivability, *, clients: bool) -> S
         lost = frozenset(
             entry.name for domain in one.domains for entry in fleet.policy.fleet.clusters_in(domain)
         )
-        return replace(one, uncertain=risks_for_loss(doubts, lost), clients=shares(lost) if clients else {})
+        return replace(
+            one,
+            uncertain=(*one.uncertain, *risks_for_loss(doubts, lost)),
+            clients=shares(lost) if clients else {},
+        )
 
     outcomes = tuple(map(detailed, found.outcomes)) if doubts or clients else found.outcomes
     return replace(found, outcomes=outcomes, notes=tuple(provider_notes(fleet)))
 
 
 def _survivability(
-    fleet: FleetView, asked: Sequence[tuple[Domain, ...]], controllers: Sequence[LiveControllerState]
+    fleet: FleetView,
+    asked: Sequence[tuple[Domain, ...]],
+    controllers: Sequence[LiveControllerState],
+    unlisted: Sequence[Unlisted],
 ) -> Survivability:
     snapshot, policy = fleet.snapshot, fleet.policy
     targets = target_refusals(fleet)
@@ -219,13 +231,14 @@ def _survivability(
     witnesses = witnesses_by_region(policy.fleet, blind)
     cases = {case.key: case for case in _placement_requests(fleet, targets)}
     unknown = tuple(f"{refusal.sentence}" for refusal in targets.values() if refusal is not None)
+    takeovers = Takeovers(fleet, cases.values(), unlisted)
     if not cases:
-        outcomes = [_with_dns_and_databases(fleet, _empty_outcome(item), controllers) for item in asked]
+        outcomes = [_with_obstacles(fleet, _empty_outcome(item), controllers, takeovers) for item in asked]
         return Survivability(outcomes=tuple(outcomes), unknown=unknown, witnesses=witnesses)
     free, losses = usable_capacity(fleet, ()), [_site_group(item, policy) for item in asked]
     found = simulate_losses(fleet, cases, free, targets, losses)
     outcomes = [
-        _with_dns_and_databases(fleet, _outcome(fleet, item, one, cases, blind), controllers)
+        _with_obstacles(fleet, _outcome(fleet, item, one, cases, blind), controllers, takeovers)
         for item, one in zip(asked, found, strict=True)
     ]
     if any(entry.assumed_free for entry in policy.fleet.clusters):
@@ -240,11 +253,11 @@ def _survivability(
     )
 
 
-def _with_dns_and_databases(
-    fleet: FleetView, outcome: LossOutcome, controllers: Sequence[LiveControllerState]
+def _with_obstacles(
+    fleet: FleetView, outcome: LossOutcome, controllers: Sequence[LiveControllerState], takeovers: Takeovers
 ) -> LossOutcome:
-    """Adds the DNS names that might not move, the databases that lose their writer, and the objectives that these break or make
-    uncertain.
+    """Adds the DNS names that might not move, the clusters that might not take over, the databases that lose their writer,
+    and the objectives that these break or make uncertain.
     """
     lost = {entry.name for domain in outcome.domains for entry in fleet.policy.fleet.clusters_in(domain)}
     whole = any(domain.kind in (DomainKind.PROVIDER, DomainKind.REGION) for domain in outcome.domains)
@@ -256,6 +269,13 @@ def _with_dns_and_databases(
         *_unknown_request_warnings(fleet, lost),
         *uncertain_after_loss(fleet, lost),
         *_sent_to_failing_cluster(fleet, lost),
+    )
+    found = takeovers.findings(lost, whole_region=whole)
+    names += tuple(name for one in found for name in one.obstacles())
+    outcome = replace(
+        outcome,
+        uncertain=tuple(one.sentence for one in found if one.risk.answer is TakeoverAnswer.UNCERTAIN),
+        unproven=tuple(one.sentence for one in found if one.risk.answer is TakeoverAnswer.UNPROVEN),
     )
     databases = tuple(lost_writers(fleet, lost))
     if not names and not databases:

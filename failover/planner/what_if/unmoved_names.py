@@ -34,6 +34,8 @@ class UnmovedName:
     application: ApplicationName
     sentence: str
     certain: bool
+    other_release: bool = False
+    """Clients would get another release, which no drill may cause."""
 
 
 def unmoved_names(
