@@ -23,6 +23,7 @@ from failover.status.of_endpoints import (
 from failover.status.of_holds import replica_hold_conditions
 from failover.status.of_metrics import unknown_metrics_conditions
 from failover.status.of_moves import failback_conditions
+from failover.status.of_releases import other_release_conditions
 from failover.status.of_space import store_space_conditions
 from failover.status.of_suspensions import suspension_conditions
 from failover.status.of_unlisted import unlisted_workload_conditions
@@ -71,6 +72,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_applications.survival_and_job_conditions(status, found),
         *unknown_metrics_conditions(status),
         *replica_hold_conditions(status),
+        *other_release_conditions(status),
         *unlisted_workload_conditions(status),
         *of_automation.notice_conditions(status),
     ):

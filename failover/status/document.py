@@ -283,6 +283,7 @@ class DesiredRow(TypedDict):
     starved: NotRequired[list[StarvedRow]]
     rebalancing_helps: NotRequired[bool]
     lopsided: NotRequired[list[StarvedRow]]
+    other_release: NotRequired[str]
     unclear: NotRequired[list[str]]
     reverted: NotRequired[int]
     names: list[DesiredName]

@@ -490,6 +490,7 @@ TABLE: Mapping[str, ConditionKind] = {
     "workload-missing": _DRIFT,
     "selection-incomplete": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences"),
     "metrics-unknown": ConditionKind(INFO, Rank.NONE, NOTE, "something-unseen"),
+    "other-release": ConditionKind(INFO, Rank.NONE, NOTE, "failback"),
     "workload-unlisted": ConditionKind(INFO, Rank.NONE, NOTE, "differences"),
     "replicas-held": ConditionKind(INFO, Rank.NONE, NOTE, "replicas-held"),
     "holds-broken": ConditionKind(

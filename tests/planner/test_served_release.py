@@ -8,7 +8,7 @@ import pytest
 
 from failover.cli.render import Format
 from failover.cli.views.survivability import show
-from failover.controller.drills.readiness import survivability_refusals
+from failover.controller.drills.readiness import release_refusals, survivability_refusals
 from failover.controller.state.images import ImageTracker
 from failover.controller.status.survivability import survivability_row
 from failover.model.delivery import Certainty, Delivery, Tool
@@ -202,6 +202,15 @@ def test_a_failback_stops_once_no_serving_cluster_has_its_release() -> None:
 def test_a_canary_returns_but_not_a_release_that_clients_never_had() -> None:
     assert not left_out(active().read("west", "web:2", 300).evacuated().back())
     assert left_out(active().evacuated().read("west", "web:2", 1).back()) == "version"
+
+
+@pytest.mark.parametrize(("updated", "refused"), [(("east",), False), (("east", "north"), True)])
+def test_no_drill_begins_whose_failback_would_stop(updated: tuple[str, ...], refused: bool) -> None:
+    world = active()
+    for name in updated:
+        world.read(name, "web:2", 5)
+    drain = world.plan(RunKind.DRAIN, "west", by_person=True)
+    assert any(release_refusals(world.snapshot, world.policy, drain)) == refused
 
 
 def test_an_old_release_is_better_than_none() -> None:

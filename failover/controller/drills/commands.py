@@ -210,6 +210,7 @@ class DrillCommands:
         if not refusals:
             refusals += (*failing, *readiness.fleet_state_refusals(context, drill, plan, conditions))
             refusals += (*_plan_refusals(began, plan, answer), *unsurvived, *unmeasured)
+            refusals += readiness.release_refusals(context.snapshot(), context.policy, plan)
         return CheckedDrill(
             began=began,
             answer=answer,

@@ -11,9 +11,14 @@ from failover.model.drills import Drill, DrillBegan, DrillMethod
 from failover.model.endpoints import has_endpoint
 from failover.model.ids import ClusterName, VantageName
 from failover.model.plan import Plan, RunKind
+from failover.model.plan_request import PlanRequest
+from failover.model.policy import Policy
 from failover.model.reasons import Refusal
+from failover.model.snapshot import Snapshot
 from failover.model.text import join_abbreviated, short_duration
 from failover.model.verdict import VerdictKind
+from failover.planner.desired.served_release import missed_release
+from failover.planner.fleet_view import view_fleet
 from failover.planner.moves.connections import connection_waits
 from failover.planner.what_if.survival import LossOutcome
 from failover.policy.cron import first_due
@@ -75,6 +80,16 @@ def describe_unhealthy(context: Context, verb: str = "is") -> str:
         if has_endpoint(fleet, ClusterName(one.subject.cluster))
         and not (one.kind is VerdictKind.HEALTHY or (one.kind is VerdictKind.UNKNOWN and one.serves))
     )
+
+
+def release_refusals(snapshot: Snapshot, policy: Policy, drain: Plan) -> Iterator[Refusal]:
+    """Refuses a drain whose failback the rule `version` would stop."""
+    request = PlanRequest(run_kind=drain.run_kind, domain=drain.domain, sources=drain.sources)
+    fleet = view_fleet(snapshot, policy, request)
+    for application in applications_among(policy, [one.application for one in drain.applications]):
+        for cluster in drain.sources:
+            if found := missed_release(fleet, application, cluster):
+                yield Refusal(code="version", sentence=f"the failback would stop: {found}")
 
 
 def survivability_refusals(outcome: LossOutcome, moves: Collection[str]) -> Iterator[Refusal]:

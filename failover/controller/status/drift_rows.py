@@ -158,6 +158,7 @@ def _desired_state_row(found: DesiredState) -> document.DesiredRow:
         starved=list(map(_shortage_row, found.starved)),
         rebalancing_helps=found.rebalancing_helps,
         lopsided=list(map(_shortage_row, found.lopsided)),
+        other_release=found.other_release,
         unclear=list(found.unclear),
         reverted=found.reverted,
         names=names,

@@ -36,6 +36,7 @@ from failover.planner.desired.replica_drift import (
 )
 from failover.planner.desired.routing_weights import desired_answers
 from failover.planner.desired.second_writers import second_writer_drift
+from failover.planner.desired.served_release import release_left_behind
 from failover.planner.desired.versions import (
     VERSION,
     desired_release,
@@ -87,6 +88,8 @@ class DesiredState:
     unclear: tuple[str, ...]
     """One sentence for each replica count that differs from the baseline, where it is unknown whether a person chose it."""
     names: Mapping[DNSName, frozenset[str]]
+    other_release: str
+    """How the served images differ from those of a cluster that awaits failback."""
     stopped: bool
     """It was deployed with `replicas: 0`, so no client is expected to be served."""
     reverted: int
@@ -181,6 +184,7 @@ def _desired_state(
     return DesiredState(
         stopped=is_stopped(fleet, application),
         reverted=sum(sum(reverted_replicas(fleet, one).values()) for one in running.values()),
+        other_release=str(release_left_behind(fleet, application) or ""),
         own=own,
         target=target,
         starved=(*starved, *overloaded.values()),

@@ -122,6 +122,18 @@ def missed_release(
     return next((one for one in found if one.workload.released is None and not _was_ahead(fleet, one)), None)
 
 
+def release_left_behind(fleet: FleetView, application: Application) -> ImageDifference | None:
+    """A difference between a cluster that awaits failback and the serving ones."""
+    for cluster in application.clusters if fleet.snapshot.away else ():
+        if (cluster, application.name) in fleet.snapshot.away and cluster in fleet.snapshot.images:
+            for found in image_differences(
+                fleet, application, cluster, fleet.once(serving_clusters, application)
+            ):
+                if found.workload.released is None:
+                    return found
+    return None
+
+
 def _was_ahead(fleet: FleetView, found: ImageDifference) -> bool:
     """Whether the cluster already served the latest release when its clients left: as a canary, or beside a stale standby."""
     ref = found.workload.ref
@@ -147,7 +159,9 @@ def with_release_note(fleet: FleetView, part: ApplicationSteps) -> ApplicationSt
     plan = part.plan
     if plan.left_out is not None or not fleet.sources or not plan.placements or not fleet.snapshot.images:
         return part
-    application = fleet.policy.application(plan.application)
+    application = next((one for one in fleet.policy.applications if one.name == plan.application), None)
+    if application is None:
+        return part
     before = fleet.once(serving_clusters, application)
     after = {
         row.cluster for row in plan.placements if row.after and (fleet.returns or fleet.carries(row.cluster))

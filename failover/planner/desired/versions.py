@@ -68,11 +68,15 @@ def why_other_version(fleet: FleetView, application: Application, cluster: Clust
 
 
 def refuse_missed_release(
-    fleet: FleetView, application: Application, clusters: Iterable[ClusterName]
+    fleet: FleetView, application: Application, clusters: Iterable[ClusterName], *, updates: bool
 ) -> Refusal | None:
-    """Refuse to return clients to a release that failover cannot update, unless they fail where they are."""
+    """Refuse to return clients to another release, unless they fail where they are.
+
+    `updates`: the plan first brings the objects that failover deploys to the desired version.
+    """
+    difference = missed_release if updates else why_other_version
     for cluster in () if fleet.request.at_once else sorted(clusters):
-        if found := missed_release(fleet, application, cluster):
+        if found := difference(fleet, application, cluster):
             sentence = (
                 f"clients would return to another release: {found}; deliver the same release to both first"
             )

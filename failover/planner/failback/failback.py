@@ -88,7 +88,7 @@ def plan_failback(
     refusal = refusal or refuse_lowered_baseline(fleet, application, targets)
     refusal = refusal or next(iter(renewal.refusals if fleet.sources else ()), None) or ramp.refusal
     refusal = refusal or refuse_missed_release(
-        fleet, application, _serving_again(fleet, application, targets, ramp)
+        fleet, application, _serving_again(fleet, application, targets, ramp), updates=True
     )
     held_back = (
         ()

@@ -213,7 +213,7 @@ def restored_by_person(
             if name not in moved and (not asked or name in asked)
             if (name, cluster) in known and known[name, cluster].active
         )
-        refusal = refuse_missed_release(fleet, application, (one.cluster for one in orders))
+        refusal = refuse_missed_release(fleet, application, (one.cluster for one in orders), updates=False)
         found: list[AddressChange | Refusal] = (
             [refusal] if refusal else [address_change(fleet, application, one, known) for one in orders]
         )

@@ -129,8 +129,12 @@ class Takeovers:
                 serving_clusters, application
             ).difference(lost):
                 continue
-            groups = {name: rule.group for name, (rule, _) in case.candidates.items() if name not in lost}
-            first = min(groups.values(), default=0)
+            groups = {
+                name: (not rule.weight, rule.group)
+                for name, (rule, _) in case.candidates.items()
+                if name not in lost
+            }
+            first = min(groups.values(), default=None)
             for name, group in groups.items():
                 for risk, named in risks[name]:
                     if group == first:
@@ -159,7 +163,11 @@ class Takeovers:
         if risk := _reverted(fleet, cluster, state):
             yield risk, str(state.ref)
         for registry in dict.fromkeys(parse_container_image(image).registry for _, image in state.images):
-            for region in (one for one in self._regions if is_registry_in(registry, one)):
+            for region in (
+                one
+                for one in self._regions
+                if one != fleet.entries[cluster].region and is_registry_in(registry, one)
+            ):
                 before, after = (
                     f"{cluster} pulls images of ",
                     f" from {registry}, a registry in region {region}",
