@@ -402,6 +402,10 @@ class PermissionProblem:
     snippet: str = later("")
     about_placement: bool = later(False)
     """failover has access to the cluster, but its verdict or capacity keeps replicas away."""
+    cause: str = later("")
+    """The sentence without its `subject`. Problems with the same cause are printed as one."""
+    subject: str = later("")
+    """The object concerned, as `kind/namespace/name`."""
 
 
 def describe_unknown_capacity(clusters: tuple[ClusterName, ...]) -> str:

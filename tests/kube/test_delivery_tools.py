@@ -15,9 +15,11 @@ from typing import Any
 import pytest
 import yaml
 
+from failover.controller.diagnostics.ignore_rules import ignore_rule
 from failover.controller.diagnostics.live_check import workload_warnings
 from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.workloads.objects import autoscaler_path, object_path
+from failover.model.delivery import Tool
 from failover.model.policy import WorkloadRef
 from tests.kube.places import open_with
 from tests.servers.kubernetes.controlplane import ControlPlane
@@ -95,9 +97,9 @@ class Team:
         """The one warning, "" without any. Its lines to add must be YAML."""
         seen = await self.cluster.inventory([self.ref])
         assert seen.workloads[0].exists
-        (found,) = [one.sentence for one in workload_warnings(policy(), seen)] or [""]
-        for lines in re.findall(r"`([^`]*: [^`]*)`", found):
-            assert isinstance(yaml.safe_load(lines), dict)
+        warnings = workload_warnings(policy(), seen, serves_holds=False)
+        assert all(yaml.safe_load(one.snippet)["spec"] for one in warnings if one.snippet)
+        (found,) = [" ".join([one.sentence, *one.snippet.split()]) for one in warnings] or [""]
         return found
 
 
@@ -118,11 +120,15 @@ async def team(contract_plane: ControlPlane, tmp_path: Path) -> AsyncIterator[Te
         (
             "argocd-controller",
             ARGO,
-            "the Application store `ignoreDifferences: .*RespectIgnoreDifferences=true",
+            "Application store.*ignoreDifferences: .*RespectIgnoreDifferences=true",
         ),
-        ("kustomize-controller", KUSTOMIZATION, "the Kustomization store [^`]*`ignore: "),
-        ("helm-controller", HELM_RELEASE, "the HelmRelease store `postRenderers: "),
-        ("terraform-provider-helm", {"meta.helm.sh/release-name": "store"}, "chart of the release store"),
+        ("kustomize-controller", KUSTOMIZATION, "Kustomization store.*ignore: "),
+        ("helm-controller", HELM_RELEASE, "HelmRelease store.*postRenderers: "),
+        (
+            "terraform-provider-helm",
+            {"meta.helm.sh/release-name": "store"},
+            "release store.*out of each chart",
+        ),
     ],
 )
 async def test_a_tool_is_named_only_while_its_manifest_may_name_the_replicas(
@@ -133,10 +139,11 @@ async def test_a_tool_is_named_only_while_its_manifest_may_name_the_replicas(
     team.scale(3, "kubectl")
     assert not await team.warning()
     team.apply(manager, deployment(1, marks))
-    assert re.search(f"revert the replicas of {team.ref} [^(]*{remedy}", await team.warning())
+    assert re.search(f"revert the replicas of {team.ref} .{remedy}", await team.warning())
+    assert "if the manifest" not in await team.warning()
     team.scale(2)
     assert re.search(
-        f"if the manifest sets `replicas` .*failover was the last.*{remedy}", await team.warning()
+        f"(?=.*{remedy}).*if the manifest sets `replicas` .*failover was the last", await team.warning()
     )
     team.apply(manager, deployment(1, marks | {"failover/replicas-ignored": "true"}))
     assert not await team.warning()
@@ -149,7 +156,7 @@ async def test_a_client_side_apply_of_argo_cd_tells_its_manifest_whoever_scaled_
     assert not await team.warning()
     team.apply("argocd-controller", deployment(2, ARGO), by_server=False)
     team.scale(3)
-    assert re.search(r"at its next sync\. [^(]*give", await team.warning())
+    assert re.search(r"at its next sync\. .*ignoreDifferences", await team.warning())
 
 
 async def test_what_no_tool_writes_any_more_gets_no_warning(team: Team) -> None:
@@ -180,7 +187,19 @@ async def test_the_minimum_of_an_autoscaler_is_named_and_the_lines_of_the_manual
     manual = (Path(__file__).parents[2] / "docs/guides/gitops.md").read_text()
     kept = autoscaler(manual.partition("```text\n")[2].partition("```")[0])
     assert team.helm(workload, kept).returncode == 0
-    assert re.search("minReplicas of the autoscaler web .*`lookup`", await team.warning())
+    assert re.search("minReplicas of horizontalpodautoscaler/.*/web .*`lookup`", await team.warning())
     team.write(path, minReplicas=12, maxReplicas=12)
     assert team.helm(workload, kept).returncode == 0
     assert team.plane.admin.get(path)["spec"]["minReplicas"] == 12
+
+
+@pytest.mark.usefixtures("renderers")
+@pytest.mark.parametrize("replicas", [3, None])
+def test_the_patch_for_a_helm_release_fits_every_workload(tmp_path: Path, replicas: int | None) -> None:
+    (renderer,) = yaml.safe_load(ignore_rule(Tool.FLUX_HELM))["spec"]["postRenderers"]
+    (tmp_path / "web.yaml").write_text(json.dumps(deployment(replicas)))
+    (tmp_path / "kustomization.yaml").write_text(
+        json.dumps({"resources": ["web.yaml"], **renderer["kustomize"]})
+    )
+    built = subprocess.check_output(["kustomize", "build", str(tmp_path)], text=True)
+    assert yaml.safe_load(built)["spec"] == deployment(None)["spec"]

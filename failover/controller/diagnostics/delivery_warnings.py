@@ -1,16 +1,24 @@
-"""Warns of workloads whose replica counts Argo CD, Flux or Helm would revert, and gives the remedy for each tool.
+"""Warns of replica counts that Argo CD, Flux or Helm would revert, with one remedy for each tool and cluster.
 
 For example, a failover scales `web` in `west` from 4 to 6, but Git says `replicas: 4`, so Argo CD's next sync would undo that.
-A `Delivery` says which tool manages an object. `failover validate --live` prints these warnings.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
+from failover.controller.diagnostics.ignore_rules import (
+    AUTOSCALER,
+    INSTRUCTIONS,
+    PRICES,
+    USUAL_KINDS,
+    ScaledKind,
+    ignore_rule,
+)
 from failover.kube.workloads.scaled_objects import GROUP, KIND
-from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
-from failover.model.delivery import REPLICAS_IGNORED, Certainty, Delivery, Tool
-from failover.model.inventory import WorkloadState
+from failover.model.autoscaler_names import SCALED_OBJECT, autoscaler_text, limit_fields
+from failover.model.delivery import Certainty, Delivery, Tool, reverts_limits, reverts_replicas
+from failover.model.holds import HoldAbility
+from failover.model.inventory import ClusterInventory, PermissionProblem
 
 TOOL_TERMS = {
     Tool.ARGO_CD: ("Argo CD", "Application", "at its next sync"),
@@ -24,81 +32,62 @@ UNCERTAINTY_REASONS = {
     Certainty.HIDDEN: "failover was the last to write the field",
 }
 """Reasons why a live object does not show whether its manifest sets the replica count."""
+_JOIN = "run `failover join CONTEXT --hold-replicas`"
+HOLD_REMEDIES = {
+    HoldAbility.OFF: f"To hold the counts during a move, without a change in Git, {_JOIN} (Kubernetes 1.36 or later)",
+    HoldAbility.BROKEN: f"The admission policy that holds counts is missing: {_JOIN}",
+    HoldAbility.WORKS: f"The admission policy that holds counts does not cover this kind: {_JOIN}",
+    HoldAbility.STALE: "The admission policy that holds counts acts on an outdated list: restart the API server",
+    HoldAbility.UNKNOWN: "A hold may prevent that, but could not be tested: run this check again",
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ScaledResource:
-    """A workload or autoscaler that a failover scales. `fields`: the `spec` fields that may change; the first always does."""
-
-    group: str
-    kind: str
+class _RevertedObject:
     name: str
-    fields: tuple[str, ...]
-
-    @property
-    def paths(self) -> str:
-        return f"[{', '.join(f'/spec/{field}' for field in self.fields)}]"
-
-    @property
-    def target(self) -> str:
-        return f"target: {{kind: {self.kind}, name: {self.name}}}"
+    kind: ScaledKind
+    delivery: Delivery
 
 
-def revert_warnings(state: WorkloadState) -> Iterator[str]:
-    """Yields one warning if a tool would revert the workload's replicas, and one if a tool would revert its autoscaler."""
-    ref, scaler = state.ref, state.autoscaler
-    # A chart with an autoscaler usually leaves the replicas out.
-    if state.delivery is not None and (scaler is None or state.delivery.evidence is Certainty.NAMED):
-        number = ScaledResource(
-            group=ref.api.group, kind=ref.object_kind, name=ref.name, fields=(ref.api.field,)
+def revert_warnings(
+    seen: ClusterInventory, ignoring: Collection[str], *, serves_holds: bool | None
+) -> Iterator[PermissionProblem]:
+    """A warning for each workload and autoscaler. `serves_holds`: whether the API server could hold counts; None if unknown."""
+    found = [one for one in _reverted(seen) if one.delivery.tool not in ignoring]
+    kinds = [*USUAL_KINDS, *sorted({one.kind for one in found} - set(USUAL_KINDS))]
+    for one in found:
+        tool, field = one.delivery.tool, one.kind.fields[0]
+        name, word, when = TOOL_TERMS[tool]
+        source = f" ({word} {one.delivery.source})" if one.delivery.source else ""
+        doubt = UNCERTAINTY_REASONS.get(one.delivery.evidence)
+        unsure = f", if the manifest sets `{field}` (unknown, because {doubt})" if doubt else ""
+        remedy = _rule_remedy(tool) if serves_holds is False else HOLD_REMEDIES[seen.holds.ability]
+        yield PermissionProblem(
+            target=seen.cluster,
+            sentence=f"{name} would revert the {field} of {one.name}{source} {when}{unsure}. {remedy}",
+            warning=True,
+            snippet=ignore_rule(tool, kinds) if serves_holds is False else "",
+            cause=f"where a manifest sets the replica count, {name} would revert a failover {when}. {remedy}",
+            subject=one.name,
         )
-        yield _describe_revert(state.delivery, f"the replicas of {ref}", number)
-    if scaler is not None and scaler.delivery is not None:
-        fields, name = limit_fields(scaler.name), scaler.name.removeprefix(SCALED_OBJECT)
-        group, kind = ("autoscaling", "HorizontalPodAutoscaler") if name == scaler.name else (GROUP, KIND)
-        number = ScaledResource(group=group, kind=kind, name=name, fields=fields)
-        yield _describe_revert(scaler.delivery, f"{fields[0]} of the autoscaler {name} of {ref}", number)
 
 
-def _describe_revert(delivery: Delivery, what: str, number: ScaledResource) -> str:
-    tool, word, when = TOOL_TERMS[delivery.tool]
-    source = f"the {word} {delivery.source}" if delivery.source else f"its {word}"
-    doubt = UNCERTAINTY_REASONS.get(delivery.evidence)
-    unsure = (
-        f", if the manifest sets `{number.fields[0]}` (which cannot be told from the live object, because {doubt})"
-        if doubt
-        else ""
-    )
-    return (
-        f"{tool} would revert {what} {when}{unsure}. To prevent that, "
-        f"{_remedy(delivery.tool, source, number)}. Then set the annotation `{REPLICAS_IGNORED}: "
-        f'"true"` on the {number.kind} to silence this warning (docs/guides/gitops.md)'
-    )
-
-
-def _remedy(tool: Tool, source: str, number: ScaledResource) -> str:
-    """Return instructions that stop `tool` from reverting the fields of the resource `number`.
-
-    `replicas` can be left out of a workload's manifest, but an autoscaler needs its limits, so its remedies differ.
-    """
-    ignore = f"ignore: [{{paths: {number.paths}, {number.target}}}]"
-    of_workload = number.fields == ("replicas",)
-    match tool:
-        case Tool.ARGO_CD:
-            rule = f"group: {number.group}, kind: {number.kind}, name: {number.name}, jsonPointers: {number.paths}"
-            return f"give {source} `ignoreDifferences: [{{{rule}}}]` and the sync option `RespectIgnoreDifferences=true`"
-        case Tool.FLUX_KUSTOMIZE:
-            other = ", or take `replicas` out of the manifest" if of_workload else ""
-            return f"give {source} the setting `{ignore}` (needs kustomize-controller 1.9 or later){other}"
-        case Tool.FLUX_HELM if of_workload:
-            patch = f'{number.target}, patch: "[{{op: remove, path: /spec/replicas}}]"'
-            return f"give {source} `postRenderers: [{{kustomize: {{patches: [{{{patch}}}]}}}}]`"
-        case Tool.FLUX_HELM:
-            return (
-                f"give {source} the setting `driftDetection.{ignore}`, and keep that "
-                "HelmRelease suspended between a failover and the failback"
+def _reverted(seen: ClusterInventory) -> Iterator[_RevertedObject]:
+    for state in seen.workloads:
+        ref, scaler = state.ref, state.autoscaler
+        if delivery := reverts_replicas(seen, state):
+            kind = ScaledKind(group=ref.api.group, kind=ref.object_kind, fields=(ref.api.field,))
+            yield _RevertedObject(name=str(ref), kind=kind, delivery=delivery)
+        if scaler is not None and (delivery := reverts_limits(seen, state)):
+            of_keda = ScaledKind(group=GROUP, kind=KIND, fields=limit_fields(scaler.name))
+            kind = of_keda if scaler.name.startswith(SCALED_OBJECT) else AUTOSCALER
+            yield _RevertedObject(
+                name=autoscaler_text(ref.namespace, scaler.name), kind=kind, delivery=delivery
             )
-        case Tool.HELM if of_workload:
-            return f"take the line `replicas:` out of the template in the chart of {source}"
-        case Tool.HELM:
-            return f"use `lookup` in the chart of {source} to keep the autoscaler's current limits"
+
+
+def _rule_remedy(tool: Tool) -> str:
+    return (
+        f"Kubernetes before 1.36 cannot hold counts. {INSTRUCTIONS[tool]}, then write `replicasIgnoredBy: [{tool}]` "
+        f"in the Fleet (docs/guides/gitops.md). The price: {PRICES[tool]}"
+    )

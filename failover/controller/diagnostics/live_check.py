@@ -171,7 +171,10 @@ async def _cluster_problems(
             PermissionProblem(target=name, sentence=f"the state of {ref} is unknown: {why}")
             for ref, why in seen.unread
         ]
-        warnings = [*workload_warnings(policy, seen), *await growth_warnings(policy, name, cluster.config)]
+        warnings = [
+            *workload_warnings(policy, seen, serves_holds=await cluster.serves_holds()),
+            *await growth_warnings(policy, name, cluster.config),
+        ]
     if any(not item.warning for item in found):
         problems = []  # the check of the permissions has named the cause
     return [*found, *problems, *warnings]
@@ -211,26 +214,29 @@ async def check_cluster(
     )
 
 
-def workload_warnings(policy: Policy, seen: ClusterInventory) -> list[PermissionProblem]:
+def workload_warnings(
+    policy: Policy, seen: ClusterInventory, *, serves_holds: bool | None
+) -> list[PermissionProblem]:
     """Workloads that automation does not move because of their volumes, and those whose replicas a tool would put back."""
-    sentences = [
-        *_single_writers(policy, seen),
-        *(one for state in seen.workloads for one in revert_warnings(state)),
-    ]
-    return [PermissionProblem(target=seen.cluster, sentence=one, warning=True) for one in sentences]
+    ignoring = policy.fleet.replicas_ignored_by
+    return [*_single_writers(policy, seen), *revert_warnings(seen, ignoring, serves_holds=serves_holds)]
 
 
-def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[str]:
+def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[PermissionProblem]:
     """Yield a warning for each workload that automation will not move, only because it mounts a volume for one node."""
     for application in policy.applications:
         for workload in application.workloads:
             state = seen.workload(workload.ref)
             open_ = workload.has_single_writer(by_volume=True) != workload.has_single_writer(by_volume=False)
             if open_ and state is not None and state.single_writer:
-                yield (
-                    f"{state.ref} mounts a volume that only one node may write ({', '.join(state.claims)}), so "
-                    "automation does not move this workload. If the workload is safe to run in several clusters "
-                    "at the same time, set `writers: many` in the policy"
+                remedy = "If it is safe to run in several clusters at once, name it in the policy with `writers: many`"
+                yield PermissionProblem(
+                    target=seen.cluster,
+                    sentence=f"{state.ref} mounts a volume that only one node may write ({', '.join(state.claims)}), so "
+                    f"automation does not move this workload. {remedy}",
+                    warning=True,
+                    cause=f"automation does not move a workload with a volume that only one node may write. {remedy}",
+                    subject=str(state.ref),
                 )
 
 

@@ -109,7 +109,12 @@ async def _dry_runs(
     for state in states:
         if not state.exists:
             sentence = f"workload {state.ref} does not exist in this cluster, so its replicas cannot move here; create it with 0 replicas"
-            problems.append(PermissionProblem(target=name, sentence=sentence, warning=True))
+            cause = "replicas cannot move to a cluster that lacks their workload; create it with 0 replicas"
+            problems.append(
+                PermissionProblem(
+                    target=name, sentence=sentence, warning=True, cause=cause, subject=str(state.ref)
+                )
+            )
             continue
         if state.autoscaler is not None and state.autoscaler.owner:
             sentence = (

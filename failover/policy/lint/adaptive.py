@@ -19,6 +19,8 @@ def adaptive_notes(policy: Policy) -> list[str]:
 
 
 def _reason(application: Application) -> str:
+    if not application.dns:
+        return "no DNS name is managed"
     if refusal := why_not_adaptive(application):
         return "that needs `mode: auto`" if refusal.code == "mode" else refusal.sentence
     if all(len(one.clusters) < 2 for one in application.dns):
