@@ -4,17 +4,13 @@ import re
 from dataclasses import replace
 from typing import Any
 
-import pytest
 import yaml
 
 from failover.cli.membership.endpoint import private_ranges
 from failover.cli.membership.files import document_text
-from failover.cli.membership.first_policies import application_text
 from failover.cli.membership.probe import request_probe
 from failover.kube.capacity.growth import ASSUMED_GROWTH, Growth
 from failover.kube.joining.owner import ServiceEndpoint
-from failover.kube.joining.survey import SurveyedWorkload
-from failover.model.policy import WorkloadRef
 from tests.probes.servers import HOST, Authority, closed_port, site
 
 DOCUMENT: dict[str, Any] = {"kind": "Cluster", "spec": {"region": "east"}}
@@ -70,42 +66,3 @@ def test_a_proposal_is_only_a_comment() -> None:
     assert yaml.safe_load(text) == DOCUMENT
     assert yaml.safe_load(text.replace("# assumedFree", "assumedFree"))["spec"]["assumedFree"]
     assert document_text(text, DOCUMENT, proposal) == text
-
-
-def application(**workloads: dict[str, int]) -> Any:
-    running = {}
-    for name, replicas in workloads.items():
-        ref = WorkloadRef(object_kind="Deployment", namespace="123", name=name)
-        running[ref] = {
-            cluster: SurveyedWorkload(ref=ref, replicas=count, autoscaled=name == "scaled")
-            for cluster, count in replicas.items()
-        }
-    return yaml.safe_load(application_text("123", running, ("a", "b", "c")))
-
-
-@pytest.mark.parametrize(
-    ("name", "replicas", "each"),
-    [
-        ("cache", (1, 1, 1), True),
-        ("web", (2, 2, 2), False),
-        ("web", (1, 0, 1), False),
-        ("scaled", (1, 1, 1), False),
-    ],
-)
-def test_a_workload_that_runs_once_in_every_cluster_stays_so(
-    name: str, replicas: tuple[int, ...], each: bool
-) -> None:
-    found = application(**{name: dict(zip("abc", replicas, strict=True))})
-    assert found["metadata"]["name"] == "123"
-    assert (found["spec"]["together"], found["spec"]["placement"]) == (True, [{"domain": "fleet"}])
-    (row,) = found["spec"]["workloads"]
-    assert (row.get("replicas"), "placement" in row) == ("each" if each else None, False)
-
-
-def test_workloads_in_different_clusters_keep_their_own_placement() -> None:
-    spec = application(web={"a": 2, "b": 2, "c": 2}, queue={"a": 2, "b": 2})["spec"]
-    assert "placement" not in spec
-    assert [row["placement"] for row in spec["workloads"]] == [
-        [{"domain": "fleet"}],
-        [{"cluster": "a"}, {"cluster": "b"}],
-    ]

@@ -125,10 +125,11 @@ def _init_finds_out(owner: Newcomer) -> None:
     assert aks["assumedFree"] == {"cpu": "128", "memory": "512Gi", "pods": "1000"}
     assert oke["assumedFree"] == {"cpu": "40", "memory": "90Gi", "pods": "400"}
     assert not (owner.policies / "edge.yaml").exists()
-    assert {row["name"]: row.get("replicas") for row in spec_of(owner, "shop")["workloads"]} == {
-        "cache": "each",
-        "web": None,
-    }
+    assert spec_of(owner, "shop")["workloads"] == [
+        {"namespace": "shop"},
+        {"kind": "Deployment", "namespace": "shop", "names": ["cache"], "replicas": "each"},
+    ]
+    assert spec_of(owner, "shop")["ignoreWorkloads"] == ["grafana"]
     owner.types("failover validate")
 
 

@@ -18,6 +18,8 @@ from tests.federation.newcomer import deployment
         ("monitoring/collector", "app:1", "a part of the platform"),
         ("queues/queue-operator", "app:1", "an operator"),
         ("queues/queue-controller-manager", "app:1", "an operator"),
+        ("argo-cd/redis", "redis:8", "a delivery tool"),
+        ("shop/guestbook", "example/argocd-demo:1", ""),
         ("shop/web", "nginx:1.29", ""),
         ("billing-system/hongkong", "example/operator-console:1", ""),
     ],
@@ -28,6 +30,18 @@ def test_by_names_and_images(name: str, image: str, why: str) -> None:
 
 def test_a_workload_that_an_operator_made_is_left_to_it() -> None:
     assert infrastructure_reason(deployment("shop/db", metadata={"ownerReferences": [{"controller": True}]}))
+
+
+@pytest.mark.parametrize("image", ["registry.example/argoproj/argocd:v3", "fluxcd/source-controller:v1"])
+async def test_a_delivery_tool_owns_its_namespace_unless_that_is_default(image: str) -> None:
+    found = [deployment(f"{name}/sync", image=image) for name in ("cd", "default")]
+    found += [deployment("cd/redis"), deployment("default/web")]
+
+    class Owned:
+        async def items(self, path: str) -> Any:
+            return found if path.endswith("/deployments") else []
+
+    assert [one.ref.name for one in await survey(Owned()) if not one.infrastructure] == ["web"]  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("has_argo", [True, False])

@@ -38,6 +38,13 @@ def init(
             "--example", metavar="NAME", help="Add an example application with this name: nginx, 9 replicas."
         ),
     ] = "",
+    endpoint: Annotated[
+        str,
+        typer.Option(
+            "--endpoint",
+            help="How clients reach each cluster: service/NAMESPACE/NAME. Default: the ingress that all its routes share.",
+        ),
+    ] = "",
     fleet: Annotated[
         str, typer.Option("--fleet", help="Name of the fleet. Default: this machine's name.")
     ] = "",
@@ -62,6 +69,7 @@ def init(
         region=region,
         namespaces=namespaces,
         hold_replicas=hold_replicas,
+        endpoint=endpoint,
     )
     make(local_place(state, policies), context, wanted, fleet=fleet, example=example)
 

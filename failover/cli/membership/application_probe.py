@@ -78,7 +78,7 @@ async def propose_probe(workloads: RunningByCluster, routes: Routes) -> Proposed
             )
         )
     serving = {
-        cluster: _routes_to(found, routes.get(cluster, ()))
+        cluster: routes_to(found, routes.get(cluster, ()))
         for cluster, found in sorted(workloads.items())
         if any(one.replicas for one in found)
     }
@@ -105,7 +105,7 @@ async def propose_probe(workloads: RunningByCluster, routes: Routes) -> Proposed
     return min(failed, key=lambda one: len(one.findings), default=no_route)
 
 
-def _routes_to(
+def routes_to(
     workloads: Collection[SurveyedWorkload], routes: Sequence[IngressRoute]
 ) -> dict[RouteRequest, IngressRoute]:
     """Return the routes to these workloads' pods. If two routes match a request, prefer one with an address."""

@@ -7,8 +7,9 @@ import asyncio
 import math
 import re
 import socket
-from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -17,19 +18,25 @@ import yaml
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.membership.application_names import ProposedName, propose_names
 from failover.cli.membership.application_probe import ProposedProbe, Routes, RunningByCluster, propose_probes
+from failover.cli.membership.application_workloads import (
+    ProposedWorkloads,
+    RunningWorkloads,
+    propose_workloads,
+    split_workloads,
+)
 from failover.cli.membership.joining import cluster_name_of, join
 from failover.cli.membership.permissions import JoinOptions
 from failover.controller.clock import SystemClock
 from failover.kube.joining.owner import OwnedCluster, owners_config
 from failover.kube.joining.routes import IngressRoute, read_routes
+from failover.kube.joining.shared_ingress import SharedIngress, shared_ingress
 from failover.kube.joining.survey import SurveyedWorkload, survey
 from failover.model.errors import TargetError
-from failover.model.policy import WorkloadRef
+from failover.model.policy import ClusterEntry, WorkloadRef
 from failover.model.text import join_abbreviated, one_line
-
-RunningWorkloads = Mapping[WorkloadRef, Mapping[str, SurveyedWorkload]]
-"""Maps each workload to what was found about it in each cluster that has it."""
+from failover.policy import load
 
 FLEET = (
     "# Written by `failover init`. Every field: docs/reference/policy.md\n"
@@ -56,8 +63,6 @@ APPLICATION = (
     "  mode: recommend        # show what automation would do; later change to approve, then auto\n"
     "  onShortage: partial    # if other clusters lack capacity: move what fits (or hold: move nothing)\n"
     "  traffic: adaptive      # in mode auto, take a failing cluster out of DNS until it recovers\n"
-    "  # dns: [{{name: {name}.example.com, zone: …, type: A, ttl: 60s}}]   # the name that clients use; needs a "
-    "DNSZone\n"
     "  together: true         # a cluster runs all of these or none: a Service reaches only pods of its own "
     "cluster\n"
 )
@@ -118,7 +123,11 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
     try:
         if example:
             _write_example(folder, example)
-        join(place, contexts, wanted)
+        join(
+            place,
+            contexts,
+            wanted if wanted.endpoint else replace(wanted, endpoints=_endpoints(contexts, wanted)),
+        )
     except Stop:
         if not list(folder.glob("cluster-*.yaml")):  # nothing was set up: the next attempt begins anew
             for file in (folder / "fleet.yaml", folder / f"{example}.yaml", folder / example / "nginx.yaml"):
@@ -127,25 +136,29 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
                 (folder / example).rmdir()
         raise
     running, routes = _survey(contexts, wanted)
-    left_out = _infrastructure(running)
-    own = {ref: places for ref, places in running.items() if ref not in left_out and ref.namespace != example}
-    found = _write_applications(folder, own, routes, [cluster_name_of(context) for context in contexts])
+    applications, left_out = split_workloads(running)
+    applications.pop(example, None)
+    clusters = {str(one.name): one for one in load(folder).policy.fleet.clusters}
+    found, names = _write_applications(folder, applications, left_out, routes, clusters)
     if found:
-        join(place, contexts, replace(wanted, quiet=True))  # it grants what these applications need
+        join(
+            place, contexts, replace(wanted, endpoint="", hold_replicas=None, quiet=True)
+        )  # it grants what these applications need
     render.line(
         "\n"
         f"{folder} holds the "
         f"policies{'' if fleet else f' of fleet {name}, named after this machine (--fleet sets a different name)'}. "
         "Next:"
     )
-    render.line(f"  failover deploy {example}" if example else "  failover validate")
+    render.line(f"  failover deploy {example}" if example else "  failover validate --live")
     render.line("  failover run        # on this machine; `failover install` runs it in the clusters")
     if found:
         render.paragraph(
             f"Applications that run in several clusters: {', '.join(found)}. Review their files in {folder}."
         )
     _print_probe_summary(found)
-    _print_infrastructure(left_out)
+    _print_names(names)
+    _print_left_out(left_out)
 
 
 def _write_example(folder: Path, name: str) -> None:
@@ -154,15 +167,31 @@ def _write_example(folder: Path, name: str) -> None:
     (folder / name / "nginx.yaml").write_text(NGINX.format(name=name), encoding="utf-8")
 
 
-def _placement(clusters: Collection[str], all_of_them: Collection[str]) -> list[dict[str, str]]:
-    """Return placement rules for the clusters in which a workload runs now."""
-    if len(clusters) == len(all_of_them):
-        return [{"domain": "fleet"}]
-    return [{"cluster": cluster} for cluster in sorted(clusters)]
+def _endpoints(contexts: list[str], wanted: JoinOptions) -> dict[str, str]:
+    """The endpoint of each context whose routes leave no doubt. An address that several clusters report is no cluster's own."""
+
+    async def look(context: str) -> SharedIngress | None:
+        cluster = OwnedCluster(owners_config(wanted.kubeconfig, context), SystemClock())
+        try:
+            return shared_ingress(await read_routes(cluster), await cluster.items("/api/v1/services") or ())
+        finally:
+            await cluster.close()
+
+    found = {}
+    for context in contexts:
+        with suppress(TargetError, ValueError):  # `join` says what is wrong with this cluster
+            if ingress := asyncio.run(look(context)):
+                found[context] = ingress
+    uses = Counter(address for one in found.values() for address in one.addresses)
+    return {
+        context: one.endpoint
+        for context, one in found.items()
+        if all(uses[address] == 1 for address in one.addresses)
+    }
 
 
 def _survey(contexts: list[str], wanted: JoinOptions) -> tuple[RunningWorkloads, Routes]:
-    """The workloads that several of these clusters have, and each cluster's routes. Raises Stop."""
+    """The workloads of these clusters, and each cluster's routes. Raises Stop."""
 
     async def look(context: str) -> tuple[list[SurveyedWorkload], list[IngressRoute]]:
         cluster = OwnedCluster(owners_config(wanted.kubeconfig, context), SystemClock())
@@ -184,34 +213,28 @@ def _survey(contexts: list[str], wanted: JoinOptions) -> tuple[RunningWorkloads,
                 "to write one by hand, see docs/reference/policy.md"
             )
             raise Stop(exit_codes.ERROR, sentence) from None
-    return {ref: places[ref] for ref in sorted(places, key=str) if len(places[ref]) > 1}, routes
-
-
-def _infrastructure(running: RunningWorkloads) -> dict[WorkloadRef, str]:
-    """Return the workloads that are cluster infrastructure and must not move, each with the reason."""
-    return {
-        ref: one.infrastructure
-        for ref, places in running.items()
-        for one in places.values()
-        if one.infrastructure
-    }
+    return {ref: places[ref] for ref in sorted(places, key=str)}, routes
 
 
 def _write_applications(
-    folder: Path, running: RunningWorkloads, routes: Routes, clusters: Collection[str]
-) -> dict[str, ProposedProbe]:
-    """Write an application for each namespace of these workloads. Returns the probe that was proposed for each."""
-    by_namespace: dict[str, dict[WorkloadRef, Mapping[str, SurveyedWorkload]]] = defaultdict(dict)
-    for ref, places in running.items():
-        by_namespace[ref.namespace][ref] = places
-    applications = {name: _by_cluster(by_namespace[name]) for name in sorted(by_namespace)}
-    proposals = asyncio.run(propose_probes(applications, routes))
-    for namespace, workloads in by_namespace.items():
-        file = folder / f"{namespace}.yaml"
-        file = folder / f"application-{namespace}.yaml" if file.exists() else file
-        text = application_text(namespace, workloads, clusters) + probe_text(proposals[namespace])
-        file.write_text(text, encoding="utf-8")
-    return proposals
+    folder: Path,
+    applications: Mapping[str, RunningWorkloads],
+    left_out: Collection[WorkloadRef],
+    routes: Routes,
+    clusters: Mapping[str, ClusterEntry],
+) -> tuple[dict[str, ProposedProbe], dict[str, list[ProposedName]]]:
+    """Write an application for each namespace. Returns the probe and the DNS names that were proposed for each."""
+    by_cluster = {name: _by_cluster(workloads) for name, workloads in applications.items()}
+    probes, names = (
+        asyncio.run(propose_probes(by_cluster, routes)),
+        propose_names(by_cluster, routes, clusters),
+    )
+    for name, workloads in applications.items():
+        file = folder / f"{name}.yaml"
+        file = folder / f"application-{name}.yaml" if file.exists() else file
+        text = application_text(name, propose_workloads(name, workloads, left_out, clusters))
+        file.write_text(text + dns_text(names[name]) + probe_text(probes[name]), encoding="utf-8")
+    return probes, names
 
 
 def _by_cluster(workloads: RunningWorkloads) -> RunningByCluster:
@@ -241,27 +264,27 @@ def probe_text(proposal: ProposedProbe) -> str:
     return "".join(f"  {line}\n" for line in lines)
 
 
-def application_text(name: str, workloads: RunningWorkloads, clusters: Collection[str]) -> str:
-    """Render the Application for running workloads. A placement that they all share is written once."""
-    placements = {ref: _placement(places, clusters) for ref, places in workloads.items()}
-    first, *others = placements.values()
-    shared = all(one == first for one in others)
-    lines = [f"  placement: {_inline_yaml(first)}"] if shared else []
-    lines.append("  workloads:")
-    for ref, places in workloads.items():
-        row: dict[str, object] = {"kind": ref.object_kind, "namespace": ref.namespace, "name": ref.name}
-        row |= {"replicas": "each"} if _runs_in_each(ref, places.values()) else {}
-        lines.append(f"    - {_inline_yaml(row if shared else row | {'placement': placements[ref]})}")
-    return APPLICATION.format(metadata=_inline_yaml({"name": name}), name=name) + "".join(
-        f"{line}\n" for line in lines
+def dns_text(names: Sequence[ProposedName]) -> str:
+    """The lines of an application's `spec` about its DNS names. A name with an obstacle is a comment."""
+    if not names:
+        return "  # dns: [{name: …}]     # the name that clients use; no Ingress or HTTPRoute has one\n"
+    lines = ["# dns:" if all(one.obstacle for one in names) else "dns:"]
+    for one in names:
+        entry = f"  - {_inline_yaml(dict(one.entry))}"
+        lines.append(f"# {entry}   # {one_line(one.obstacle)}" if one.obstacle else entry)
+    return "".join(f"  {line}\n" for line in lines)
+
+
+def application_text(name: str, workloads: ProposedWorkloads) -> str:
+    lines = [
+        f"placement: {_inline_yaml(workloads.placement)}",
+        "workloads:             # an entry without names also covers workloads that are added later",
+        *(f"  - {_inline_yaml(one)}" for one in workloads.entries),
+        *([f"ignoreWorkloads: {_inline_yaml(workloads.ignored)}"] if workloads.ignored else []),
+    ]
+    return APPLICATION.format(metadata=_inline_yaml({"name": name})) + "".join(
+        f"  {line}\n" for line in lines
     )
-
-
-def _runs_in_each(ref: WorkloadRef, places: Collection[SurveyedWorkload]) -> bool:
-    """Whether each cluster has a copy of its own, such as a cache: one replica, or a StatefulSet of the same size."""
-    counts = {one.replicas for one in places}
-    same = counts == {1} or (ref.object_kind == "StatefulSet" and len(counts) == 1 and counts != {0})
-    return same and not any(one.autoscaled for one in places)
 
 
 def _inline_yaml(value: object) -> str:
@@ -282,14 +305,30 @@ def _print_probe_summary(proposals: Mapping[str, ProposedProbe]) -> None:
             render.paragraph(f"{name}: {one_line(one.findings[0])}", indent="  ")
 
 
-def _print_infrastructure(left_out: Mapping[WorkloadRef, str]) -> None:
+def _print_names(names: Mapping[str, Sequence[ProposedName]]) -> None:
+    by_obstacle: dict[str, list[str]] = defaultdict(list)
+    for proposals in names.values():
+        for one in proposals:
+            by_obstacle[one.obstacle].append(str(one.entry["name"]))
+    if written := by_obstacle.pop("", None):
+        render.paragraph(
+            f"DNS names: {join_abbreviated(written)}. Add a DNSZone that contains them (docs/guides/dns.md)."
+        )
+    if by_obstacle:
+        render.paragraph("These DNS names are commented out:")
+    for obstacle, found in by_obstacle.items():
+        render.paragraph(f"{join_abbreviated(found)}: {obstacle}", indent="  ")
+    if nameless := [name for name, proposals in names.items() if not proposals]:
+        render.paragraph(
+            f"No DNS name was found for {join_abbreviated(nameless)}. If clients use one, add it under `dns`."
+        )
+
+
+def _print_left_out(left_out: Mapping[WorkloadRef, str]) -> None:
     names: dict[tuple[str, str], list[str]] = defaultdict(list)
     for ref, why in left_out.items():
         names[ref.namespace, why].append(ref.name)
     if names:
-        render.paragraph(
-            "These workloads are cluster infrastructure. They were not added to an "
-            "application, so failover never moves or stops them:"
-        )
+        render.paragraph("These workloads belong to no application, so failover never moves or stops them:")
     for (namespace, why), found in sorted(names.items()):
         render.paragraph(f"{namespace}: {join_abbreviated(found)} ({why})", indent="  ")

@@ -153,7 +153,7 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
     try:
         found = await cluster.look()
         _check_identity(member.context, name, found, known)
-        way_in = await resolve_endpoint(cluster, wanted.endpoint)
+        way_in = await resolve_endpoint(cluster, wanted.endpoints.get(member.context, wanted.endpoint))
         file = member.place.policies / f"cluster-{name}.yaml"
         if wanted.responder and way_in is None and "endpoint" not in _read_spec(file):
             raise LocalFault(

@@ -4,7 +4,7 @@ The permissions cover the local policy folder, the policy that the controllers u
 deployed. Others are revoked. If the user may not grant permissions, a manifest is written for an administrator to apply.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -63,6 +63,8 @@ class JoinOptions:
     region: str = ""
     datacenter: str = ""
     endpoint: str = ""
+    endpoints: Mapping[str, str] = field(default_factory=dict)
+    """The endpoints that `init` has found, by context."""
     token_for_s: int | None = None
     responder: bool = False
     witness: bool = False

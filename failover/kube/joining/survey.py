@@ -35,12 +35,16 @@ PRODUCTS = {
         "dynatrace jaeger opentelemetry-collector otel-collector fluentd fluent-bit"
     ),
     "a part of the platform": _word_pattern(
-        "cert-manager argocd argo-rollouts flux-system istiod istio-system linkerd karpenter cluster-autoscaler keda kyverno "
+        "cert-manager argo-rollouts istiod istio-system linkerd karpenter cluster-autoscaler keda kyverno "
         "gatekeeper velero metallb cilium calico longhorn rook-ceph external-secrets sealed-secrets crossplane csi "
         "local-path-provisioner kubernetes-dashboard"
     ),
 }
 """Words in the name of a namespace or a workload, in its label of the application, or in the image of its first container."""
+DELIVERY_TOOL = "a delivery tool"
+DELIVERY_NAMES = _word_pattern("argocd argo-cd flux-system")
+DELIVERY_IMAGES = re.compile(r"(.*/)?(argocd|argo-cd|(source|kustomize|helm)-controller)")
+"""The programs of Argo CD and Flux. Their namespace is theirs, with its Redis and Dex, unless it is `default`."""
 PLATFORM_NAMESPACES = re.compile(
     r"(openshift|gke|gmp|cattle|kube|amazon)-.*|monitoring|observability|logging|dns|(.*-)?operators?(-system)?"
 )
@@ -88,6 +92,9 @@ async def survey(cluster: OwnedCluster) -> list[SurveyedWorkload]:
         if ref.is_rollout and (held := workload_ref_of(rollout)):
             holders.add(holder := WorkloadRef(object_kind=held[0], namespace=ref.namespace, name=held[1]))
             items[ref] = with_template(rollout, items[holder]) if holder in items else rollout
+    of_tools = {ref.namespace for ref, item in items.items() if DELIVERY_IMAGES.fullmatch(_image(item))} - {
+        "default"
+    }
     return [
         SurveyedWorkload(
             ref=ref,
@@ -95,7 +102,9 @@ async def survey(cluster: OwnedCluster) -> list[SurveyedWorkload]:
             autoscaled=ref in scaled,
             scales_to_zero=ref in idling,
             pod_labels=((item["spec"].get("template") or {}).get("metadata") or {}).get("labels") or {},
-            infrastructure=infrastructure_reason(item, controllers),
+            infrastructure=DELIVERY_TOOL
+            if ref.namespace in of_tools
+            else infrastructure_reason(item, controllers),
         )
         for ref, item in items.items()
         if ref not in holders
@@ -122,8 +131,10 @@ def infrastructure_reason(workload: Item, controllers: frozenset[tuple[str, str]
     that control the cluster.
     """
     metadata, pod = workload["metadata"], (workload["spec"].get("template") or {}).get("spec") or {}
-    image = re.sub(r"[:@][^/]*$", "", str((pod.get("containers") or [{}])[0].get("image", "")))
-    names = [metadata["name"], *_app_label_values(metadata), "/".join(image.split("/")[-2:])]
+    names, image = [metadata["name"], *_app_label_values(metadata)], _image(workload)
+    if DELIVERY_IMAGES.fullmatch(image) or any(map(DELIVERY_NAMES.search, (metadata["namespace"], *names))):
+        return DELIVERY_TOOL
+    names.append(image)
     for what, words in PRODUCTS.items():
         if any(words.search(name) for name in (metadata["namespace"], *names)):
             return what
@@ -136,6 +147,13 @@ def infrastructure_reason(workload: Item, controllers: frozenset[tuple[str, str]
     if (metadata["namespace"], pod.get("serviceAccountName")) in controllers:
         return "the workload has cluster-wide permissions typical of a Kubernetes controller"
     return ""
+
+
+def _image(workload: Item) -> str:
+    """The last two parts of the first container's image, without tag and digest."""
+    pod = (workload["spec"].get("template") or {}).get("spec") or {}
+    image = re.sub(r"[:@][^/]*$", "", str((pod.get("containers") or [{}])[0].get("image", "")))
+    return "/".join(image.split("/")[-2:])
 
 
 def _app_label_values(metadata: Item) -> Iterator[str]:
