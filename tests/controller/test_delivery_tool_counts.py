@@ -141,13 +141,16 @@ def test_automation_keeps_only_a_chosen_count(replicas: int, manager: str, durin
     run_virtual(story())
 
 
-def test_a_count_that_git_lowers_in_the_lost_cluster_stays() -> None:
+def test_a_count_that_git_changes_in_the_lost_cluster_or_after_the_failback_stays() -> None:
     async def story() -> None:
         fleet = await delivered(6, 6, 6)
         await lose_north(fleet)
         apply(fleet, NORTH, 5)
         await fail_back(fleet)
         assert wanted(fleet) == [5, 6, 6]
+        apply(fleet, SOUTH, 7)
+        assert await counted(fleet) == (18, 18)
+        assert "reverted" not in shown(fleet.controller)
         await fleet.stop()
 
     run_virtual(story())

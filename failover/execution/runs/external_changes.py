@@ -14,8 +14,16 @@ from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.ids import ClusterName, RunId
 from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.journal import Run, StepState
+from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
-from failover.model.replica_owner import FAILOVER_MANAGER, LastWrite, Owner, SeenNumber, owner_of
+from failover.model.replica_owner import (
+    DELIVERY_TOOLS,
+    FAILOVER_MANAGER,
+    LastWrite,
+    Owner,
+    SeenNumber,
+    owner_of,
+)
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ScaleField, ScaleStep
 from failover.model.time import Now
@@ -67,6 +75,10 @@ class ScaleChanges:
         self._landed: dict[tuple[ClusterName, WorkloadRef, ScaleField], list[LandedScale]] = {}
         self.unsettled: set[tuple[ClusterName, WorkloadRef]] = set()
         """Workloads with a journaled change whose effect is not known yet."""
+        self.moving = {
+            run.id for run in runs if run.plan.run_kind.answers_loss or run.plan.run_kind is RunKind.DRAIN
+        }
+        """The runs whose counts a move depends on."""
         for run in runs:
             for step in run.plan.scales:
                 progress = run.steps[step.id]
@@ -172,6 +184,9 @@ def find_overwritten_scales(
             continue
         if other.value > max(step.before, step.after):
             continue  # more than there was before the run: a new decision
+        between = min(step.before, step.after) < other.value < max(step.before, step.after)
+        if between and run not in changes.moving and other.manager.startswith(DELIVERY_TOOLS):
+            continue  # Git has a new count, which a hold may have delayed until the failback
         if (cluster, ref) not in changes.unsettled:
             found.append(
                 OverwrittenScale(
