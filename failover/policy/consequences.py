@@ -3,15 +3,16 @@ affected.
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.dropped_names import NameKey, listed_names, release_command, subject_of
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.policy import Application, ClusterEntry, Mode, Policy
+from failover.model.policy import Application, ClusterEntry, Mode, Policy, Workload
 from failover.model.reasons import Refusal
 from failover.model.records import OwnedName, RecordType, label_of
 from failover.model.text import join_abbreviated
+from failover.policy.selection import ignores
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -208,17 +209,48 @@ def _workload_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
     """Yields the workloads that lose protection. An application with its own placement also protects workloads named only in its
     manifests.
     """
+    yield from _selector_consequences(change)
     listed = {one.ref for application in change.new_applications.values() for one in application.workloads}
     for name, old in sorted(change.old_applications.items()):
         new = change.new_applications.get(name)
         for workload in old.workloads if new is not None and not new.placement else ():
-            if workload.released is None and workload.ref not in listed:
+            if (
+                workload.released is None
+                and workload.ref not in listed
+                and not _stays_selected(change, workload)
+            ):
                 yield Consequence(
                     code="workload-leaves",
                     subject=str(workload.ref),
                     cause=f"application/{name}",
                     sentence=f"workload {workload.ref} of application {name} is no longer protected: the workload keeps "
                     "running, but its replicas will not be replaced after an outage",
+                )
+
+
+def _stays_selected(change: _TwoPolicies, workload: Workload) -> bool:
+    """Whether the new policy selects it. Labels are unknown here, so `_selector_consequences` reports changes to them."""
+    nameless = replace(workload.ref, name="")
+    return any(
+        one.template.ref == nameless and (workload.by_selector or not one.labels)
+        for application in change.new_applications.values()
+        if not ignores(application, workload.ref.name)
+        for one in application.selectors
+    )
+
+
+def _selector_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
+    """Yields the selectors that the new policy removes or narrows."""
+    kept = [one for application in change.new_applications.values() for one in application.selectors]
+    for name, old in sorted(change.old_applications.items()):
+        for selector in old.selectors if name in change.new_applications else ():
+            alike = (one for one in kept if one.template.ref == selector.template.ref)
+            if not any(set(one.labels) <= set(selector.labels) for one in alike):
+                yield Consequence(
+                    code="workload-leaves",
+                    subject=str(selector),
+                    cause=f"application/{name}",
+                    sentence=f"application {name} no longer selects all {selector}: those that no other entry covers are not protected",
                 )
 
 
@@ -356,6 +388,9 @@ def _placement_changed(old: Application, new: Application) -> bool:
     manifests.
     """
     placements = {one.ref: one.placement for one in old.workloads}
+    selected = {str(one): one.template.placement for one in old.selectors}
+    if any(selected.get(str(one)) not in (None, one.template.placement) for one in new.selectors):
+        return True
     return old.placement != new.placement or any(
         placements.get(one.ref, one.placement) != one.placement for one in new.workloads
     )

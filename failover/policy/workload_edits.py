@@ -61,7 +61,13 @@ def _edit_application(
         )
     spec = _spec(text)
     gone = [one.workload for one in updates if one.change is UpdateKind.REMOVE and _find(spec, one.workload)]
-    if len(gone) == sum(1 for _ in _listed_workloads(spec)) and _field(spec, "manifests") is None:
+    entries = _field(spec, "workloads")
+    selects = isinstance(entries, SequenceNode) and not all(map(_names, entries.value))
+    if (
+        not selects
+        and len(gone) == sum(1 for _ in _listed_workloads(spec))
+        and _field(spec, "manifests") is None
+    ):
         return EditedApplication(name=name, before=before, after=text, kept=tuple(gone))
     for ref in gone:
         text = _remove_workload(text, ref)
@@ -107,7 +113,12 @@ def _new_entry(text: str, update: PolicyUpdate) -> dict[str, Any]:
     data = read_text("", text)[0][0].data["spec"]
     if update.placed_like is not None:
         found = _find(spec, update.placed_like)
-        neighbour = data["workloads"][found[0]] if found else {}
+        selectors = (
+            one
+            for one in data.get("workloads", ())
+            if one["namespace"] == ref.namespace and not {"name", "names"} & one.keys()
+        )
+        neighbour: dict[str, Any] = data["workloads"][found[0]] if found else next(selectors, {})
         if neighbour.get("placement") or data.get("placement"):
             return entry | {key: neighbour[key] for key in ("placement", "exclude") if key in neighbour}
     return entry | {"placement": [{"cluster": str(name)} for name in update.clusters]}

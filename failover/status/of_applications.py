@@ -33,7 +33,7 @@ from failover.status.waiting import waiting_notes
 PAGE, WARN, INFO = Severity.PAGE, Severity.WARN, Severity.INFO
 FAILING_S = 20.0
 """How long a cluster in DNS may have no ready replica before a page. A normal restart takes less time."""
-PAGE_WHEN_LASTING = ("no-replicas", "writer-runs-twice")
+PAGE_WHEN_LASTING = ("no-replicas", "workload-not-started", "writer-runs-twice")
 """Drift codes that page only after `FAILING_S`. Clusters are read at different moments, so a manual change can briefly look like
 them.
 """

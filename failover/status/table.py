@@ -478,6 +478,7 @@ TABLE: Mapping[str, ConditionKind] = {
     "no-replicas": ConditionKind(
         PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address", part=CausePart.CLIENTS
     ),
+    "workload-not-started": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences"),
     "writer-runs-twice": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences"),
     "member-on": ConditionKind(PAGE, Rank.DIFFERENCE, TASK, "differences", part=CausePart.DRIFT),
     "not-deployed": ConditionKind(INFO, Rank.DIFFERENCE, TASK, "differences"),

@@ -6,7 +6,7 @@ Workloads that do not belong in a policy's `workloads`, such as those that an op
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from failover.kube.fence import APPLICATION_LABEL
+from failover.kube.fence import APPLICATION_LABEL, FENCE_NAMESPACE
 from failover.kube.reading.reader import Reader
 from failover.kube.workloads.argo_rollouts import workload_ref_of
 from failover.kube.workloads.objects import list_path
@@ -43,4 +43,5 @@ def is_standalone(metadata: Mapping[str, Any]) -> bool:
         or metadata.get("deletionTimestamp")
         or APPLICATION_LABEL in labels
         or labels.get("app.kubernetes.io/part-of") == "failover"
+        or metadata.get("namespace") == FENCE_NAMESPACE
     )

@@ -28,6 +28,7 @@ from failover.planner.desired.no_replicas import is_stopped, no_replicas_drift
 from failover.planner.desired.overload import Load, loads_of
 from failover.planner.desired.remedies import rebalancing_helps, without_futile_sync
 from failover.planner.desired.replica_drift import (
+    NOT_STARTED,
     OverloadedCluster,
     replica_drift,
     starved_clusters,
@@ -142,7 +143,9 @@ def find_drift(
             differences += _selection_drift(fleet, application)
             differences += _missing_workload_drift(fleet, application, differences)
             differences = list(without_futile_sync(fleet, application, differences, untouched))
-        differences += (*no_replicas_drift(fleet, application), *second_writer_drift(fleet, application))
+        if all(one.code != NOT_STARTED for one in differences):
+            differences += no_replicas_drift(fleet, application)
+        differences += second_writer_drift(fleet, application)
         differences += former_name_drift(fleet, application)
         found[application.name] = (desired, tuple(differences))
     return found

@@ -18,10 +18,13 @@ from failover.planner.clients.service import service
 from failover.planner.desired.difference import DriftItem
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.changes import changes_of
+from failover.planner.target.late_starts import awaits_start
 from failover.planner.target.lost_moves import stranded_writers
 from failover.planner.target.target import Target, Targets
 from failover.planner.target.whole_groups import partially_running_now
 from failover.planner.together.partially_running import describe_partial_clusters
+
+NOT_STARTED = "workload-not-started"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -117,8 +120,14 @@ def replica_drift(fleet: FleetView, application: Application, targets: Targets) 
     """Yield an application's replica drift. `targets`: the replica counts that a `sync` would reach."""
     name, sync = application.name, f"failover sync {application.name}"
     incomplete = partially_running_now(fleet, application) if name not in fleet.unproven else {}
+    late = [ref for ref, one in targets.items() if awaits_start(fleet, one) and any(one.goal.values())]
+    if late:
+        sentence = (
+            f"no serving cluster runs {join_abbreviated(map(str, late), 3)}; {name} has moved without it"
+        )
+        yield DriftItem(code=NOT_STARTED, subject=name, application=name, sentence=sentence, command=sync)
     for ref, target in targets.items():
-        mended = any(ref in refs for refs in incomplete.values())
+        mended = ref in late or any(ref in refs for refs in incomplete.values())
         if not mended and (found := _workload_drift(fleet, application, target)) is not None:
             yield DriftItem(
                 code=found[0], subject=str(ref), application=name, sentence=found[1], command=sync

@@ -14,6 +14,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import candidates
 from failover.planner.target.division import fill_by_weight
 from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.target.late_starts import awaits_start
 from failover.planner.target.target import Target, Targets, client_weights, may_change
 from failover.planner.together.groups import group_by_workload, runs_in_each
 
@@ -38,7 +39,7 @@ def place_missing(
     """
     for target in targets.values():
         missing = target.needed - sum(target.goal.values())
-        if missing > 0 and may_redistribute(fleet, application, target):
+        if missing > 0 and (may_redistribute(fleet, application, target) or awaits_start(fleet, target)):
             missing -= _add_replicas(fleet, application, targets, target, missing, capacity)
             shed = (
                 min(

@@ -21,6 +21,7 @@ from failover.planner.desired.names import AfterPlan, Duties, TrafficDuty, dutie
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.changes import replicas_after
 from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.target.late_starts import refuse_undelivered
 from failover.planner.target.missing import move_stuck, place_missing
 from failover.planner.target.reverted import restore_reverted
 from failover.planner.target.shares import scale_to_client_share, service_of, unlisted_but_needed
@@ -67,7 +68,8 @@ def grow_targets(fleet: FleetView, application: Application, capacity: FleetCapa
         outlook = AfterPlan(replicas=replicas_after(fleet, targets), returning=failback_clusters(fleet))
         reached = clusters_with_clients(fleet, application, duties_of(fleet, application, outlook))
         scale_to_client_share(fleet, application, targets, reached, capacity)
-    return GrownTargets(targets=targets, refusal=incomplete or writers or crowded)
+    undelivered = refuse_undelivered(fleet, application, targets)
+    return GrownTargets(targets=targets, refusal=undelivered or incomplete or writers or crowded)
 
 
 def _capacity_refusal(

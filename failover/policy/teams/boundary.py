@@ -12,11 +12,14 @@ from typing import Any
 
 from failover.model.dns_names import absolute_name
 from failover.model.objects import Manifest, ObjectRef, object_of
+from failover.model.policy import WorkloadRef
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
 from failover.policy.loader import LoadResult
 from failover.policy.manifests.reading import SourceObject
 from failover.policy.marked import Path_, dotted, value_at
+from failover.policy.placing import refs_of
+from failover.policy.selection import could_select
 from failover.policy.teams.hosts import claimed_hosts, host_problem, hosts_of
 from failover.policy.teams.kinds import kind_name, may_deploy_kind, namespace_of
 from failover.policy.teams.metadata import metadata_faults
@@ -54,12 +57,13 @@ class BoundaryCheck:
 
     def __init__(self, result: LoadResult) -> None:
         self._hosts = claimed_hosts(result)
+        self._applications = result.policy.applications
         self._owners: dict[ObjectRef, set[str]] = {}
         for name, manifests in result.manifests.items():
             for item in manifests.objects:
                 self._owners.setdefault(item.ref, set()).add(name)
         for application in result.policy.applications:
-            for workload in application.workloads:
+            for workload in application.entries:
                 self._owners.setdefault(object_of(workload.ref), set()).add(application.name)
 
     def problems(self, team: Team) -> Iterator[Problem]:
@@ -108,6 +112,43 @@ class BoundaryCheck:
                     "is not allowed for this team: it needs `team.fields: [placement]` in the platform's policy",
                 )
 
+        yield from self._check_reach(team)
+
+    def _check_reach(self, team: Team) -> Iterator[Breach]:
+        """Rejects an entry of the team's that could take a workload from another application in a shared namespace."""
+        granted = {
+            (one.kinds, one.namespace, one.requirements)
+            for one in team.platform.document.spec.workloads
+            if one.selects
+        }
+        for number, entry in enumerate(team.merged.document.spec.workloads):
+            if entry.selects and (entry.kinds, entry.namespace, entry.requirements) not in granted:
+                users = {
+                    name
+                    for ref, some in self._owners.items()
+                    if ref.namespace == entry.namespace
+                    for name in some
+                }
+                if others := users - {team.name}:
+                    yield (
+                        ("workloads", number),
+                        f"may select workloads of the application {min(others)}, which uses this namespace too: list yours by name",
+                    )
+            for ref in refs_of(entry):
+                if sentence := self._selected_by_another(team, ref.object_kind, ref.namespace, ref.name):
+                    yield ("workloads", number), sentence
+
+    def _selected_by_another(self, team: Team, kind: str, namespace: str, name: str) -> str:
+        """Why the team may not claim this workload, or "". Its labels are unknown here, so only the platform can assign it."""
+        ref = WorkloadRef(object_kind=kind, namespace=namespace, name=name)
+        others = [one.name for one in self._applications if one.name != team.name and could_select(one, ref)]
+        if not others or any(ref in refs_of(one) for one in team.platform.document.spec.workloads):
+            return ""
+        return (
+            f"may belong to the application {others[0]}, which selects workloads in this namespace: "
+            f"ask the platform administrator to add {name} to its `ignoreWorkloads`"
+        )
+
     def _check_object(self, team: Team, item: Manifest, written: SourceObject) -> Iterator[Problem]:
         """Checks the final body for each cluster, so that an override cannot add a forbidden field."""
         faults = list(self._check_identity(team, item)) or list(self._check_body(team, item, item.body))
@@ -151,6 +192,8 @@ class BoundaryCheck:
             )
         elif others := self._owners.get(ref, set()) - {team.name}:
             yield ("metadata", "name"), f"belongs to the application {min(others)}"
+        elif sentence := self._selected_by_another(team, ref.kind, ref.namespace, ref.name):
+            yield ("metadata", "name"), sentence
 
     def _check_body(self, team: Team, item: Manifest, body: str) -> Iterator[Breach]:
         ref, data, boundary = item.ref, json.loads(body), team.boundary
@@ -182,6 +225,8 @@ class BoundaryCheck:
             if not isinstance(target, dict):
                 continue
             named = (target.get("kind", "Deployment"), ref.namespace, target.get("name"))
+            if sentence := self._selected_by_another(team, *map(str, named)):
+                yield ("spec", field, "name"), sentence
             for known, owners in self._owners.items():
                 if (known.kind, known.namespace, known.name) == named and team.name not in owners:
                     yield ("spec", field, "name"), f"belongs to the application {min(owners)}"
