@@ -165,6 +165,7 @@ class StandaloneCommand:
         context.judgement = await probe_and_judge(context, controller.definitions)
         if slow.rounds:  # the probes have run at the same bad moment
             await _judge(controller)
+        context.select_workloads()  # it depends on which clusters are down
 
     def _source(self) -> PolicySource:
         """Return where the policy is read from: the store or a folder. Raises UsageError if a folder will not do."""

@@ -254,7 +254,7 @@ def test_an_open_run_goes_on_while_workloads_come_and_go(kind: str) -> None:
         for name in (NORTH, SOUTH):
             del fleet.clusters[name].workloads[WEB_2]
         await settle(fleet)
-        assert (runs(fleet)[0].state, published(fleet)) == ("done", [SOUTH])
+        assert (runs(fleet)[0].state, published(fleet)) == ("done", [SOUTH]), "\n".join(fleet.log.lines[-12:])
 
     play(story)
 
@@ -263,7 +263,7 @@ def test_an_open_run_goes_on_while_workloads_come_and_go(kind: str) -> None:
 def test_a_workload_in_one_cluster_is_named_and_does_not_keep_clients_in_the_lost_one(together: bool) -> None:
     async def story(fleet: FakeFleet) -> None:
         assert (await ask(fleet, "survivability"))["holds"]
-        deliver(fleet, API, 1, None)
+        deliver(fleet, API, 3, None)
         await fleet.clock.sleep(30)
         found = await ask(fleet, "survivability")
         assert not found["holds"]
@@ -345,5 +345,19 @@ def test_a_new_leader_that_could_not_read_the_lost_cluster_takes_the_stored_list
         fleet.controller, fleet._task = standby
         await lose_north(fleet)
         assert ready(fleet, API)[1] == 3
+
+    play(story)
+
+
+@pytest.mark.parametrize("scaled", [False, True])
+def test_a_workload_that_is_renamed_between_the_loss_and_the_move_serves(scaled: bool) -> None:
+    async def story(fleet: FakeFleet) -> None:
+        fleet.clusters[SOUTH].ready_s = 20
+        fleet.kill_cluster(NORTH)
+        await fleet.until(lambda: not scaled or fleet.replicas(WEB)[SOUTH][0], seconds=90, step=1)
+        delete_web(fleet, SOUTH)
+        deliver(fleet, WEB_2, None, 0)
+        await fleet.until(lambda: published(fleet) == [SOUTH], seconds=100, step=1)
+        await fleet.until(lambda: ready(fleet, WEB_2)[1] == 4, seconds=30, step=1)
 
     play(story)

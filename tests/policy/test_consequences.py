@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from failover.model.policy import ClusterAccess, ClusterEntry, Mode, PlacementRule, Policy
+from failover.model.policy import ClusterAccess, ClusterEntry, Mode, PlacementRule, Policy, WorkloadSelector
 from failover.policy.consequences import Consequence, OngoingMove, consequences_of
 from tests.policy.facts import assert_each_mentions, mentions
 from tests.support.policies import NAME, cluster, policy
@@ -32,6 +32,7 @@ def codes(found: tuple[Consequence, ...]) -> list[str]:
     return [one.refusal.code if one.refusal else one.code for one in found]
 
 
+NAMESPACE = WorkloadSelector(template=replace(SHOP.workloads[0], ref=replace(SHOP.workloads[0].ref, name="")))
 PLACED_ANEW = (replace(SHOP.workloads[0], placement=(PlacementRule(cluster=NORTH.name),)),)
 
 
@@ -46,6 +47,8 @@ PLACED_ANEW = (replace(SHOP.workloads[0], placement=(PlacementRule(cluster=NORTH
         (with_shop(dns=()), ["name-leaves"], 1),
         (with_shop(workloads=()), ["workload-leaves"], 0),
         (with_shop(workloads=(), placement=SHOP.workloads[0].placement), [], 1),
+        (with_shop(workloads=(), selectors=(NAMESPACE,)), [], 0),
+        (with_shop(workloads=(), selectors=(NAMESPACE,), ignored_workloads=("w*",)), ["workload-leaves"], 0),
         (with_shop(workloads=PLACED_ANEW), [], 1),
         (policy(applications=()), ["application-leaves", "name-leaves"], 1),
         (policy(applications=(), zones=()), ["application-leaves", "name-leaves", "zone-leaves"], 1),

@@ -221,6 +221,8 @@ class WaitingSteps:
             state = self._reader.latest(cluster, ref, since_mono=since)
             if state is not None and deploys and state.rollout.progress is Progress.WAITING:
                 wanted -= count  # its manifest pauses it
+            elif state is not None and not state.exists and self._left_selection(step, ref):
+                wanted -= count
             elif state is not None:
                 ready += min(state.ready, count) if state.settled else 0
             elif run.plan.run_kind.answers_loss and self._is_api_unresponsive(cluster):
@@ -245,6 +247,13 @@ class WaitingSteps:
         if refusal is not None:
             return StepFailed(step=step.id, refusal=refusal)
         return self._fail_if_overdue(run, step, f"{ready} of {wanted} replicas are ready")
+
+    def _left_selection(self, step: WaitReadyStep, ref: WorkloadRef) -> bool:
+        """Whether the application's selectors have stopped finding the workload, as after a release that deletes it."""
+        return any(
+            one.name == step.application and one.selectors and all(each.ref != ref for each in one.workloads)
+            for one in self._context.policy.applications
+        )
 
     def _rollout_failure(self, run: Run, step: WaitReadyStep, since: float) -> Refusal | None:
         """The refusal if a deploy's workload has failed or was paused: its new replicas will not come."""

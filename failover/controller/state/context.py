@@ -197,13 +197,19 @@ class Context:
         if self._deployed is None or not self._deployed.has_selectors:
             return None
         observed = self.observed
+        unreadable = [name for name in observed.inventories if not (observed.reads(name) or name in newer)]
         return self._selection.resolve(
             self._deployed,
             {**{name: seen.listings for name, seen in observed.inventories.items()}, **newer},
             observed.inventories,
             self.history.moves,
             single_by_volume=observed.single_by_volume(),
-            unreadable=[name for name in observed.inventories if not (observed.reads(name) or name in newer)],
+            unreadable=unreadable,
+            down=[
+                name
+                for name in unreadable
+                if (one := self.judgement.of_cluster(name)) and one.kind.no_longer_serves
+            ],
         )
 
     def deploying(self) -> frozenset[ApplicationName]:

@@ -15,7 +15,7 @@ from failover.model.listings import WorkloadListing
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.ports import Cluster
 from failover.planner.target.cluster_replicas import MovesAwaitingFailback
-from failover.planner.target.late_workloads import during_move
+from failover.planner.target.late_workloads import during_outage
 from failover.policy.selection import FleetListings, with_selected
 
 
@@ -63,6 +63,7 @@ class SelectedWorkloads:
         *,
         single_by_volume: frozenset[WorkloadRef],
         unreadable: Collection[ClusterName],
+        down: Collection[ClusterName],
     ) -> Policy:
         if not any(listings.values()):
             return policy
@@ -76,7 +77,9 @@ class SelectedWorkloads:
                 with_selected(policy, listings, single_by_volume=single_by_volume, moved=moved),
             )
         found = self._last[1]
-        if not (moves.away and unreadable):
+        if not (down or (moves.away and unreadable)):
             return found
-        applications = (during_move(one, inventories, moves, unreadable) for one in found.applications)
+        applications = (
+            during_outage(one, inventories, moves, unreadable, down) for one in found.applications
+        )
         return replace(found, applications=tuple(applications))

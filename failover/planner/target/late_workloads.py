@@ -18,52 +18,68 @@ from failover.planner.target.cluster_replicas import MovesAwaitingFailback, repl
 _Inventories = Mapping[ClusterName, ClusterInventory]
 
 
-def during_move(
+def during_outage(
     application: Application,
     inventories: _Inventories,
     moves: MovesAwaitingFailback,
     unreadable: Collection[ClusterName],
+    down: Collection[ClusterName],
 ) -> Application:
     """Returns the application without the workloads that were deleted since it lost a cluster, and with baselines for new ones."""
-    lost = [name for name in unreadable if (name, application.name) in moves.away and name in inventories]
+    lost = {
+        name: inventories[name]
+        for name in unreadable
+        if name in application.clusters
+        if name in down or (name, application.name) in moves.away
+    }
     if not lost or not application.selectors:
         return application
-    deleted = [one.ref for one in application.workloads if _was_deleted(one, inventories, moves, lost)]
+    older = [
+        one for one in application.workloads if not all(seen.predates(one.ref) for seen in lost.values())
+    ]
+    newer = {replace(one.ref, name="") for one in application.workloads if one not in older}
+    deleted = [one.ref for one in older if _was_deleted(one, inventories, moves, lost, newer)]
     usual = {
-        name
-        for one in application.workloads
-        for name, record in moves.records.get(one.ref, {}).items()
-        if record.resting.replicas and any(_has(inventories[each], one.ref) for each in lost)
+        name for name, seen in inventories.items() if any(_baseline(moves, seen, one.ref) for one in older)
     }
     kept = [one for one in application.workloads if one.ref not in deleted] or application.workloads
     workloads = []
     for one in kept:
         counts = (
-            (name, _assumed(one, inventories[name], inventories, moves, usual.difference(lost), deleted))
+            (name, _assumed(one, lost[name], inventories, moves, usual.difference(lost), deleted))
             for name in sorted(usual.intersection(lost))
-            if one.by_selector and one.ref in application.workloads_at(name)
-            if inventories[name].predates(one.ref)
+            if one.by_selector and one.ref in application.workloads_at(name) and lost[name].predates(one.ref)
         )
         assumed = tuple((name, count) for name, count in counts if count)
         workloads.append(replace(one, assumed=assumed) if assumed else one)
     return replace(application, workloads=tuple(workloads))
 
 
-def _has(seen: ClusterInventory, ref: WorkloadRef) -> bool:
-    return (state := seen.workload(ref)) is not None and state.exists
+def _baseline(moves: MovesAwaitingFailback, seen: ClusterInventory, ref: WorkloadRef) -> int:
+    if (record := moves.records.get(ref, {}).get(seen.cluster)) is not None:
+        return record.resting.replicas
+    return state.wanted if (state := seen.workload(ref)) is not None else 0
 
 
 def _was_deleted(
-    workload: Workload, inventories: _Inventories, moves: MovesAwaitingFailback, lost: Collection[ClusterName]
+    workload: Workload,
+    inventories: _Inventories,
+    moves: MovesAwaitingFailback,
+    lost: Collection[ClusterName],
+    newer: Collection[WorkloadRef],
 ) -> bool:
-    """Whether only lost clusters still list it, although the move found it in another one."""
+    """Whether only lost clusters still list it, and either a move found it in another one or it may have a successor.
+
+    `newer`: the kinds and namespaces that have new workloads.
+    """
     others = [rule.cluster for rule in workload.placement if rule.cluster not in lost]
+    if not workload.by_selector or not others:
+        return False
+    if not all(name in inventories and inventories[name].lists_without(workload.ref) for name in others):
+        return False
     records = moves.records.get(workload.ref, {})
-    return (
-        workload.by_selector
-        and all(name in inventories and inventories[name].lists_without(workload.ref) for name in others)
-        and any(name in records and not records[name].resting.missing for name in others)
-    )
+    existed = any(name in records and not records[name].resting.missing for name in others)
+    return existed or replace(workload.ref, name="") in newer
 
 
 def _assumed(
@@ -79,21 +95,18 @@ def _assumed(
     A workload that those clusters keep at 0 is off on purpose, unless they are standbys.
     """
     ref, groups = workload.ref, {rule.cluster: rule.group for rule in workload.placement}
-    records = moves.records.get(ref, {})
     states = {
         name: one for name in groups if name in inventories and (one := inventories[name].workload(ref))
     }
-    runs = any(
-        records[name].resting.replicas if name in records else one.wanted for name, one in states.items()
-    )
+    runs = any(_baseline(moves, inventories[name], ref) for name in states)
     scalers = [one.autoscaler for one in states.values() if one.autoscaler is not None]
     if any(one.idles or not one.min_replicas for one in scalers):
         return 0
     if not runs and any(groups[name] <= groups[lost.cluster] for name in usual if name in groups):
         return 0
     least = 0 if runs else max([1, *(one.min_replicas for one in scalers)])
-    former = moves.records[old].get(lost.cluster) if (old := _former_name(ref, deleted)) else None
-    return max(least, former.resting.replicas if former is not None else 0)
+    former = _former_name(ref, deleted)
+    return max(least, _baseline(moves, lost, former) if former is not None else 0)
 
 
 def _former_name(ref: WorkloadRef, deleted: Sequence[WorkloadRef]) -> WorkloadRef | None:
@@ -110,9 +123,13 @@ def late_demand(
     now: Now,
 ) -> int:
     """The replicas that clients need of a workload that came after the move, and so has no peak of ready replicas; else 0."""
-    if not workload.by_selector or not moves.away or (workload.ref in moves.records and not workload.assumed):
+    if not (workload.assumed or (workload.by_selector and moves.away and workload.ref not in moves.records)):
         return 0
     rows = replicas_by_cluster(moves, application, workload, inventories, now)
-    away = sum(one.resting for name, one in rows.items() if (name, application) in moves.away)
+    away = sum(
+        one.resting
+        for name, one in rows.items()
+        if (name, application) in moves.away or name in dict(workload.assumed)
+    )
     waived = min(away, sum(one.waived for one in rows.values()))
     return sum(one.resting for one in rows.values()) - waived if away else 0
