@@ -118,6 +118,8 @@ class ReplicaHoldsRow(TypedDict):
     enabled: bool
     ability: str
     held: list[str]
+    orphaned: list[str]
+    """Those of `held` that no failback will release."""
 
 
 class ClusterRow(TypedDict):

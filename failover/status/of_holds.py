@@ -18,6 +18,7 @@ FAULTS: dict[str, str] = {
 def replica_hold_conditions(status: Status) -> Iterator[Condition]:
     """A warning for each readable cluster that should hold counts and cannot, and one note for all that is held."""
     held: dict[str, list[str]] = {}
+    orphaned: dict[str, list[str]] = {}
     for cluster in status["clusters"]:
         if (holds := cluster.get("holds")) is None:
             continue
@@ -30,10 +31,21 @@ def replica_hold_conditions(status: Status) -> Iterator[Condition]:
             )
         if holds["held"] and not fault:
             held[cluster["name"]] = holds["held"]
-    if held:
-        names = sorted({name.partition("/")[2] for some in held.values() for name in some})
+        if holds["orphaned"] and not fault:
+            orphaned[cluster["name"]] = holds["orphaned"]
+    if orphaned:
+        yield Condition.of(
+            "holds-orphaned",
+            sentence=f"{_describe(orphaned)}, but no failback will come: the cluster that they replace has left. "
+            "Put the live counts into Git, then release the holds (runbooks/replicas-held.md).",
+        )
+    if held := {name: some for name, some in held.items() if name not in orphaned}:
         yield Condition.of(
             "replicas-held",
-            sentence=f"The replica counts of {join_abbreviated(names, 3)} are held in {join_abbreviated(held, 3)}: "
-            "Git's counts have no effect there until the move is undone.",
+            sentence=f"{_describe(held)}: Git's counts have no effect there until the move is undone.",
         )
+
+
+def _describe(held: dict[str, list[str]]) -> str:
+    names = sorted({name.partition("/")[2] for some in held.values() for name in some})
+    return f"The replica counts of {join_abbreviated(names, 3)} are held in {join_abbreviated(held, 3)}"

@@ -494,6 +494,9 @@ TABLE: Mapping[str, ConditionKind] = {
     "other-release": ConditionKind(INFO, Rank.NONE, NOTE, "failback"),
     "workload-unlisted": ConditionKind(INFO, Rank.NONE, NOTE, "differences"),
     "replicas-held": ConditionKind(INFO, Rank.NONE, NOTE, "replicas-held"),
+    "holds-orphaned": ConditionKind(
+        WARN, Rank.DIFFERENCE, TASK, "replicas-held", "replica counts are held that no failback will release"
+    ),
     "holds-broken": ConditionKind(
         WARN, Rank.BLIND, TASK, "replicas-held", "cluster {subject} cannot hold replica counts"
     ),

@@ -42,7 +42,7 @@ from failover.model.inventory import WorkloadState
 from failover.model.journal import Run, RunState
 from failover.model.operator_state import OperatorState
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Application, Mode, Policy, VantageEntry, WorkloadRef
+from failover.model.policy import Application, ClusterEntry, Mode, Policy, VantageEntry, WorkloadRef
 from failover.model.reasons import Problem, Refusal
 from failover.model.service import ServiceReader
 from failover.model.snapshot import Displacement
@@ -51,6 +51,7 @@ from failover.model.suspensions import why_not_adaptive
 from failover.model.time import Now
 from failover.model.verdict import Alert, Judgement, Verdict
 from failover.planner.databases.situation import NO_WRITER
+from failover.planner.target.holds import orphaned_holds
 from failover.status import document as rows
 from failover.status.controller_rows import Leader
 
@@ -189,11 +190,24 @@ def _cluster_rows(
     return [
         {
             **_cluster_row(policy, entry.name, judgement, observed, people, moves, now),
+            "holds": _holds_row(context, entry),
             "unserved_since": unserved_since.get(entry.name),
             "not_returned": not_returned(policy, entry.name, judgement, history, published),
         }
         for entry in policy.fleet.clusters
     ]
+
+
+def _holds_row(context: Context, entry: ClusterEntry) -> rows.ReplicaHoldsRow | None:
+    seen = context.observed.inventories.get(entry.name)
+    if seen is None or not (entry.hold_replicas or seen.holds.held):
+        return None
+    return {
+        "enabled": entry.hold_replicas,
+        "ability": seen.holds.ability.value,
+        "held": list(seen.holds.held),
+        "orphaned": orphaned_holds(context.policy, context.history.moves, seen),
+    }
 
 
 def _cluster_row(
@@ -231,13 +245,6 @@ def _cluster_row(
         "nodes_total": seen.nodes_total if seen else None,
         "uid": observed.identities.get(name, ""),
         "reachable": is_reachable(entry),
-        "holds": {
-            "enabled": entry.hold_replicas,
-            "ability": seen.holds.ability.value,
-            "held": list(seen.holds.held),
-        }
-        if seen and (entry.hold_replicas or seen.holds.held)
-        else None,
         "witness": name in policy.fleet.witnesses,
         "confirm_s": verdict.confirm_needed_s if verdict else 0.0,
         "reached": verdict is not None and is_reached(verdict, policy.fleet.timing, now),

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable, Iterator
 
-from failover.model.baseline_records import BaselineRecord
+from failover.model.baseline_records import OUTSIDE, BaselineRecord
 from failover.model.holds import AUTOSCALERS, SCALED_OBJECTS, hold_name
-from failover.model.ids import ApplicationName
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import ClusterInventory
 from failover.model.journal import Run, RunState
 from failover.model.policy import Policy, Workload, WorkloadRef
@@ -28,24 +28,64 @@ def needed_holds(
         if step.cluster == cluster
         and (run.state is RunState.RUNNING or run.steps[step.id].intent is not None)
     }
-    moved = {application for name, application in moves.away if name in policy.fleet.region_of}
-    for application in policy.applications if scaling or moved or moves.records else ():
-        away = (cluster, application.name) in moves.away
+    for application in policy.applications if scaling or moves.away or moves.records else ():
         for workload in (one for one in application.workloads if one.released is None):
-            record = moves.records.get(workload.ref, {}).get(cluster)
-            changed = (
-                record is not None
-                and not record.at_rest
-                and (
-                    application.name in moved
-                    or not _is_undone(record, moves, application.name, workload, seen, now)
-                )
-            )
-            if workload.ref in scaling or (
-                (away or changed) and any(rule.cluster == cluster for rule in workload.placement)
-            ):
+            if workload.ref in scaling:
+                needed.update(_names(workload.ref, seen))
+            elif _is_orphaned(moves, application.name, workload, cluster):
+                needed.update(name for name in _names(workload.ref, seen) if name in seen.holds.held)
+            elif _is_moved(moves, application.name, workload, seen, now):
                 needed.update(_names(workload.ref, seen))
     return frozenset(needed)
+
+
+def orphaned_holds(policy: Policy, moves: MovesAwaitingFailback, seen: ClusterInventory) -> list[str]:
+    """The holds on replacements for a cluster that has left the placement, so that no failback will end them.
+
+    They stay until a person releases them, because Git may still say 0 for the only cluster that serves.
+    """
+    moved = {name for _, name in moves.away} if seen.holds.held else ()
+    return [
+        hold_name(workload.ref)
+        for application in policy.applications
+        if application.name in moved
+        for workload in application.workloads
+        if _is_orphaned(moves, application.name, workload, seen.cluster)
+        and hold_name(workload.ref) in seen.holds.held
+    ]
+
+
+def _is_orphaned(
+    moves: MovesAwaitingFailback, application: ApplicationName, workload: Workload, cluster: ClusterName
+) -> bool:
+    records = moves.records.get(workload.ref, {})
+    if cluster not in records or records[cluster].at_rest:
+        return False
+    sources = {
+        name
+        for name, one in records.items()
+        if (name, application) in moves.away and one.resting.placement != OUTSIDE
+    }
+    placed = {rule.cluster for rule in workload.placement}
+    return bool(sources) and cluster in placed and sources.isdisjoint(placed)
+
+
+def _is_moved(
+    moves: MovesAwaitingFailback,
+    application: ApplicationName,
+    workload: Workload,
+    seen: ClusterInventory,
+    now: Now,
+) -> bool:
+    record = moves.records.get(workload.ref, {}).get(seen.cluster)
+    if (record is None or record.at_rest) and (seen.cluster, application) not in moves.away:
+        return False
+    placed = {rule.cluster for rule in workload.placement}
+    if seen.cluster not in placed:
+        return False
+    if any((name, application) in moves.away for name in placed):
+        return True
+    return record is not None and not _is_undone(record, moves, application, workload, seen, now)
 
 
 def _is_undone(
