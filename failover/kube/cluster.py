@@ -72,6 +72,7 @@ from failover.model.objects import (
 from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
+from failover.model.reasons import if_rebuilt
 from failover.model.steps import ScaleField
 from failover.supervision import Report
 
@@ -497,7 +498,8 @@ class KubeCluster:
         if expected and known != expected:
             del self._identified[permit.epoch]
             raise Rejected(
-                f"{self.name}: the kubeconfig now reaches another cluster (UID {known} instead of {expected}); nothing was written",
+                f"{self.name}: the kubeconfig now reaches another cluster (UID {known} instead of {expected}); "
+                f"nothing was written; {if_rebuilt(self.name)}",
                 target=self.name,
             )
 

@@ -138,10 +138,11 @@ class Approving(OnRun):
 
 
 class OnTarget(Said):
-    """`target`: a domain, or `vantage/NAME`. `identity`: accept a rebuilt cluster."""
+    """`target`: a domain, or `vantage/NAME`. `identity`: accept a rebuilt cluster; with `uid`, only that one, and also again."""
 
     target: str = ""
     identity: bool = False
+    uid: str = ""
 
 
 class Surviving(Request):

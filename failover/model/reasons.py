@@ -69,3 +69,12 @@ class Problem:
         place = f"{self.file}:{self.line}:{self.column}" if self.line else self.file
         path = f" {self.path}:" if self.path else ""
         return f"{place}:{path} {'warning: ' if self.warning else ''}{self.sentence}"
+
+
+def rebuilt_command(cluster: str) -> str:
+    """The command that takes back a cluster which was rebuilt under its old name."""
+    return f"failover join {cluster} --rebuilt"
+
+
+def if_rebuilt(cluster: str) -> str:
+    return f"if {cluster} was rebuilt, run `{rebuilt_command(cluster)}`"

@@ -13,7 +13,7 @@ from failover.model.objects import ObjectSyncStatus
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy
-from failover.model.reasons import SOURCE_UNREACHABLE, Refusal
+from failover.model.reasons import SOURCE_UNREACHABLE, Refusal, if_rebuilt
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.suspensions import Suspensions
@@ -456,8 +456,13 @@ def _run_refusals(fleet: FleetView) -> tuple[Refusal, ...]:
     if fleet.request.run_kind is RunKind.DRAIN:
         return _refuse_unreachable_sources(fleet)
     if fleet.request.run_kind is RunKind.FAILBACK:
-        homes = [target_refusal(fleet, fleet.entries[cluster]) for cluster in sorted(fleet.sources)]
-        return tuple(refusal for refusal in homes if refusal is not None)
+        return tuple(
+            refusal
+            if fleet.fresh(name)
+            else replace(refusal, sentence=f"{refusal.sentence}; {if_rebuilt(name)}")
+            for name in sorted(fleet.sources)
+            if (refusal := target_refusal(fleet, fleet.entries[name]))
+        )
     return ()
 
 

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from failover.model.text import capitalised, join_abbreviated, one_line, without_name
 from failover.status.condition import Condition, Rank, Severity
 from failover.status.document import ApplicationRow, FailureRow, Status
+from failover.status.failback_readiness import rebuilt_note
 from failover.status.kind import CausePart, PersonNeeded
 from failover.status.of_applications import STOP_REVERTS, reverted_applications, sync_after_revert
 from failover.status.of_databases import NO_WRITER
@@ -174,6 +175,9 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
     if lead.code == "no-controller" and lead.commands and not status["leader"].get("pod"):
         doing = "Restart `failover run` with its usual options, such as `--listen`."
         return CauseAdvice(doing, f"failover runbook {lead.runbook}", lead.runbook)
+    moved = {one for move in status.get("moves", ()) for one in move["clusters"]}.intersection(facts.clusters)
+    if lead.kind.part is CausePart.API_SERVER and (note := rebuilt_note(status, moved)):
+        return CauseAdvice(note.strip(), _command(lead) or _explain(facts), lead.runbook)
     if lead.code == "control-plane-down":
         return CauseAdvice(
             "Automation moves nothing while the cluster serves.", _explain(facts), lead.runbook

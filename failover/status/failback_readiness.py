@@ -8,7 +8,8 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from failover.model.text import join_abbreviated
+from failover.model.reasons import if_rebuilt
+from failover.model.text import capitalised, join_abbreviated
 from failover.model.verdict import VerdictKind
 from failover.status.document import ClusterRow, PlaceRow, Status
 from failover.status.outages import NOT_SERVING, domains_of
@@ -53,6 +54,14 @@ def failback_blockers(status: Status, domain: str) -> list[FailbackBlocker]:
             if fails or place["verdict"] not in (None, *SERVING):
                 found.append(FailbackBlocker(application=name, cluster=place["cluster"], fails=fails))
     return found
+
+
+def rebuilt_note(status: Status, clusters: Collection[str]) -> str:
+    """Offers the way back for an unreadable cluster. With its new address or CA, a rebuilt cluster looks like a dead one."""
+    for one in status["clusters"]:
+        if one["name"] in clusters and one["inventory_error"]:
+            return f" {capitalised(if_rebuilt(one['name']))}."
+    return ""
 
 
 def ack_reasons(status: Status, commands: Collection[str], now: float) -> Iterator[str]:

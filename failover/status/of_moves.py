@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from failover.model.text import join_abbreviated
 from failover.status.condition import Condition, Rank, Shown
 from failover.status.document import MoveRow, Status
-from failover.status.failback_readiness import SERVING, failback_blockers, failback_wait_reason
+from failover.status.failback_readiness import SERVING, failback_blockers, failback_wait_reason, rebuilt_note
 from failover.status.outages import (
     MOVED,
     UNFINISHED_STATES,
@@ -71,12 +71,13 @@ def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
             )
             continue
         serves = "serves again" if _has_recovered(status, domain) else "is healthy"
+        rebuilt = rebuilt_note(status, move["clusters"])
         yield Condition.of(
             "drained" if planned else "returned",
             domain,
-            sentence=f"{summary}; {failback} brings {', '.join(move['applications'])} back{stops}"
+            sentence=f"{summary}; {failback} brings {', '.join(move['applications'])} back{stops}{rebuilt and '.'}{rebuilt}"
             if planned
-            else f"{back.pop(domain, f'{summary}, and {serves}')}.{_early_return_note(status, move)} To move traffic back to {name}:",
+            else f"{back.pop(domain, f'{summary}, and {serves}')}.{rebuilt or _early_return_note(status, move)} To move traffic back to {name}:",
             since=move["since"],
             commands=(f"failover failback {domain}",),
             move=summary,

@@ -384,7 +384,7 @@ TABLE: Mapping[str, ConditionKind] = {
         PAGE,
         Rank.BLIND,
         TASK,
-        "something-unseen",
+        "replace-cluster",
         "the kubeconfig of {subjects} points to a different cluster",
         counts_as="cluster.stranger",
     ),

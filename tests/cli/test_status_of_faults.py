@@ -87,7 +87,7 @@ def test_a_refused_move_takes_one_line_and_names_the_cause_that_blocks_it(
         fleet.paths.application_errors["shop", "west-1"] = 1.0
         await fleet.until(lambda: "its mode" in text(current(fleet)), seconds=180, step=5.0)
         shown = screen(current(fleet))
-        assert shown[7:10] == [
+        assert shown[8:11] == [
             "   Automation is not allowed to move shop: its mode is `recommend`.",
             "   `drain` is refused (too little known capacity elsewhere): see cause 1.",
             "   failover explain shop",

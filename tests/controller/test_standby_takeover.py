@@ -87,7 +87,7 @@ def test_a_standby_knows_the_cluster_that_a_person_accepted_while_it_stood_by() 
         await leader.command({"verb": "ack", "target": "cluster/south-1", "identity": True, "actor": "ada"})
         await fleet.clock.sleep(15)
         south = ClusterName("south-1")
-        assert south in standby.context.observed.inventory_errors, "nobody has told it yet"
+        assert south not in standby.context.observed.inventory_errors, "or it would count as unfit to lead"
         dies(fleet, leader)
         await fleet.clock.sleep(40)
         assert standby.acting

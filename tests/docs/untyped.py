@@ -101,7 +101,6 @@ RUN_IN_ANOTHER_FORM = {
     ),
     "It takes seconds. The same page has the command with names, and that line is typed.": (
         "failover join CONTEXT --endpoint service/NAMESPACE/NAME",
-        "failover unjoin CLUSTER --gone",
     ),
     "It needs real nodes and a quiet machine for most of an hour. docs/benchmarks.md has its results.": (
         ".venv/bin/python -m tests.benchmarks peers",

@@ -13,7 +13,7 @@ import trustme
 import yaml
 
 from failover.cli.directories import own_kubeconfig
-from failover.cli.install.files import _flatten_kubeconfig
+from failover.cli.install.files import flatten_kubeconfig
 from failover.controller.clock import SystemClock
 from failover.kube.connection import oidc
 from failover.kube.connection.credentials import Credentials
@@ -211,7 +211,7 @@ def test_a_controller_refuses_the_login_and_never_gets_its_tokens(issuer: Issuer
     file = write(tmp_path, issuer.login(60))
     with pytest.raises(LocalFault, match=r"auth-provider 'oidc' .*`failover join CONTEXT`"):
         read_config("east", ClusterAccess(kubeconfig=str(file)))
-    assert json.loads(_flatten_kubeconfig(file))["users"][0]["user"] == {"auth-provider": {"name": "oidc"}}
+    assert json.loads(flatten_kubeconfig(file))["users"][0]["user"] == {"auth-provider": {"name": "oidc"}}
 
 
 @pytest.mark.usefixtures("kubernetes_tier")

@@ -115,6 +115,13 @@ def join(
             help="The cluster runs a controller but no applications: the third site of a two-region fleet.",
         ),
     ] = False,
+    rebuilt: Annotated[
+        bool,
+        typer.Option(
+            "--rebuilt",
+            help="Take back a member that was rebuilt under its old name. Add --endpoint if its address has changed.",
+        ),
+    ] = False,
     token_for: Annotated[
         str,
         typer.Option(
@@ -146,11 +153,17 @@ def join(
         token_for_s=_parse_token_lifetime(token_for),
         responder=responder,
         witness=witness,
+        rebuilt=rebuilt,
         named_state=state is not None,
         namespaces=namespaces,
         hold_replicas=hold_replicas,
     )
-    join_all(local_place(state, policies), context, wanted)
+    if rebuilt:
+        from failover.cli.membership.rebuilt import take_back
+
+        take_back(local_place(state, policies), context, wanted)
+    else:
+        join_all(local_place(state, policies), context, wanted)
 
 
 @app.command("rotate-tokens", rich_help_panel=SETUP_PANEL)

@@ -63,7 +63,7 @@ def gather(policy: Policy, controllers: Sequence[Site]) -> dict[str, bytes]:
             )
         try:
             data = path.read_bytes()
-            found[name] = _flatten_kubeconfig(path) if file in kubeconfigs else data
+            found[name] = flatten_kubeconfig(path) if file in kubeconfigs else data
         except OSError as error:
             if not isinstance(error, FileNotFoundError) or name not in held:
                 raise Stop(
@@ -110,7 +110,7 @@ def _digest_line(name: str, data: bytes) -> str:
     return f"{hashlib.sha256(b' '.join(data.split())).hexdigest()} {name}"
 
 
-def _flatten_kubeconfig(path: Path) -> bytes:
+def flatten_kubeconfig(path: Path) -> bytes:
     """A kubeconfig without references to other files, and without a person's OIDC tokens. Raises OSError."""
 
     def inlined(entry: ConfigEntry) -> dict[str, object]:

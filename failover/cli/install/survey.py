@@ -25,6 +25,7 @@ from failover.cli.membership.joining import cluster_name_of
 from failover.kube.permissions.access import GrantedPermissions, describe_permissions
 from failover.model.errors import TargetError
 from failover.model.policy import Policy
+from failover.model.reasons import if_rebuilt
 from failover.rendering.releases import NAMESPACE
 
 REQUIRED_RESOURCES = (
@@ -146,9 +147,12 @@ def identify(site: Site, place: Place, policy: Policy) -> None:
         or cluster_name_of(site.context)
     )
     if site.name not in members or noted[site.name] not in (None, uid) or not site.get(CORE):
+        remedy = (
+            if_rebuilt(site.name) if site.name in members else f"add it with `failover join {site.context}`"
+        )
         raise Stop(
             exit_codes.USAGE,
-            f"{site.context} has not joined fleet {policy.fleet.name}: add it with `failover join {site.context}`",
+            f"{site.context} has not joined fleet {policy.fleet.name}: {remedy}",
         )
     site.region = members[site.name].region
 

@@ -28,7 +28,7 @@ async def find_contexts(place: Place, kubeconfig: str, uids: Mapping[str, str]) 
     The other contexts are contacted only if that finds no context, or one that leads to a different cluster.
     """
     contexts = [name for kind, name in load(split_path_list(kubeconfig)).entries if kind == "context"]
-    found = {name: context for name in uids if (context := _context_by_name(place, name, contexts))}
+    found = {name: context for name in uids if (context := context_by_name(place, name, contexts))}
     reached = await _identities(kubeconfig, found.values())
     sought = [
         name
@@ -44,7 +44,7 @@ async def find_contexts(place: Place, kubeconfig: str, uids: Mapping[str, str]) 
     return found | {name: by_uid[uids[name]] for name in sought if uids[name] in by_uid}
 
 
-def _context_by_name(place: Place, cluster: str, contexts: list[str]) -> str:
+def context_by_name(place: Place, cluster: str, contexts: list[str]) -> str:
     """The context by which the cluster joined on this machine, or else one with the cluster's name; "" for none."""
     for name in (
         read_join_notes(kubeconfig_folder(place) / f"{cluster}.yaml").get("context", cluster),

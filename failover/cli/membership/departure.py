@@ -19,6 +19,7 @@ from failover.kube.permissions.rbac import ACCOUNT
 from failover.model import api
 from failover.model.errors import PolicyError
 from failover.model.policy import ClusterAccess, ClusterEntry
+from failover.model.reasons import if_rebuilt
 from failover.policy import load
 
 
@@ -61,7 +62,11 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
             fleet = load(place.policies, elsewhere=place.is_pushed).policy.fleet.name
     except PolicyError as error:
         file.write_bytes(before)
-        raise Stop(exit_codes.ERROR, f"the policies would be invalid without {name}:\n{error}") from None
+        raise Stop(
+            exit_codes.ERROR,
+            f"the policies would be invalid without {name}:\n{error}\n"
+            f"  Remove {name} from these fields first; or, {if_rebuilt(name)} instead.",
+        ) from None
     kubeconfig = kubeconfig_folder(place) / f"{name}.yaml"
     context = read_join_notes(kubeconfig).get("context", "CONTEXT")
     rest = "" if wanted.cascade or wanted.gone else " Its workloads keep running."

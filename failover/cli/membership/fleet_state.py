@@ -28,13 +28,15 @@ class FleetState:
     """The fleet's stored state, and where it was read (`store`).
 
     `pushed`: the controllers' active policy; None if they read the local folder. `identities`: the UID of each cluster in the
-    local policy, by name. `was_read`: False if no store exists or none answered.
+    local policy, by name; `accepted` has only those that the store knows.
+    `was_read`: False if no store exists or none answered.
     """
 
     store: Place
     deployed: DeployedObjects = field(default_factory=DeployedObjects)
     pushed: LoadResult | None = None
     identities: Mapping[str, str] = field(default_factory=dict)
+    accepted: Mapping[str, str] = field(default_factory=dict)
     was_read: bool = False
 
 
@@ -67,7 +69,7 @@ def read_fleet_state(
         if (uid := read_join_notes(file).get("uid"))
     }
     members = {str(entry.name) for entry in policy.fleet.clusters} if policy else set()
-    known = {**state.identities, **noted}
+    known = {**state.accepted, **noted}
     return replace(state, identities={name: uid for name, uid in known.items() if uid and name in members})
 
 
@@ -90,7 +92,7 @@ def _read(store: Place, policy: Policy | None) -> FleetState:
     }
     deployed = read_deployed(store, names)
     return FleetState(
-        store=store, deployed=deployed, pushed=pushed, identities=_identities(store), was_read=True
+        store=store, deployed=deployed, pushed=pushed, accepted=_identities(store), was_read=True
     )
 
 

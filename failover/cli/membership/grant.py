@@ -31,6 +31,7 @@ from failover.model.errors import LocalFault, TargetError
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import Manifests
 from failover.model.rbac import RbacPermission
+from failover.model.reasons import if_rebuilt
 from failover.model.text import join_abbreviated, one_line, without_name
 from failover.rendering import load_rendered
 
@@ -96,7 +97,7 @@ async def _plan_cluster_grant(cluster: OwnedCluster, target: GrantTarget) -> Mis
         )
         raise LocalFault(
             f"your kubeconfig context {why}. To grant the permissions, run "
-            f"`failover join CONTEXT --name {target.name}` instead"
+            f"`failover join CONTEXT --name {target.name}` instead; {if_rebuilt(target.name)}"
         )
     objects = [objects_at(one, target.name) for one in target.applications]
     plurals = await served_plurals(cluster.discovery, (item for each in objects for item in each))

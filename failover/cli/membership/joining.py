@@ -29,7 +29,7 @@ from failover.cli.membership.files import (
     restore,
     write_atomically,
 )
-from failover.cli.membership.fleet_state import read_fleet_state
+from failover.cli.membership.fleet_state import FleetState, read_fleet_state
 from failover.cli.membership.holds import choose_holds, start_holds
 from failover.cli.membership.permissions import JoiningCluster, JoinOptions, grant_permissions, provide_token
 from failover.cli.membership.probe import connection_probe, is_generated_probe, request_probe, run_probe
@@ -85,26 +85,7 @@ def join(place: Place, contexts: list[str], wanted: JoinOptions) -> None:
     known = dict(fleet.identities)
     for context in contexts:
         name = wanted.name or cluster_name_of(context)
-        try:
-            cluster = OwnedCluster(
-                replace(owners_config(wanted.kubeconfig, context), name=name), SystemClock()
-            )
-            member = JoiningCluster(
-                place=place, context=context, name=name, wanted=wanted, cluster=cluster, fleet=fleet
-            )
-            joined = asyncio.run(_join(member, known))
-        except MissingPermission as error:
-            raise Stop(
-                exit_codes.ERROR,
-                f"{error}\n"
-                "  This requires an administrator of the cluster. Ask one to run the same command, or do it "
-                "by hand (docs/guides/installation-by-hand.md, step 3).",
-            ) from None
-        except (TargetError, ValueError) as error:
-            raise Stop(exit_codes.ERROR, f"{context} cannot join: {error}") from None
-        known[name] = joined.found.uid
-        if not wanted.quiet:
-            _print_join_result(member, joined)
+        known[name] = join_one(place, context, replace(wanted, name=name), fleet, known)
     if record is not None and not wanted.quiet:
         render.paragraph(install_advice(fleet.store, record, contexts))
     elif fleet.store.remote is not None and not wanted.quiet:
@@ -113,6 +94,31 @@ def join(place: Place, contexts: list[str], wanted: JoinOptions) -> None:
             "controllers, run `failover install` with the contexts of their clusters. If they were installed by "
             "hand, copy the kubeconfig to them, then run `failover policy push`."
         )
+
+
+def join_one(
+    place: Place, context: str, wanted: JoinOptions, fleet: FleetState, known: Mapping[str, str]
+) -> str:
+    """Join the cluster as `wanted.name`, and return its identity. `known`: the members' identities. Raises Stop."""
+    name = wanted.name
+    try:
+        cluster = OwnedCluster(replace(owners_config(wanted.kubeconfig, context), name=name), SystemClock())
+        member = JoiningCluster(
+            place=place, context=context, name=name, wanted=wanted, cluster=cluster, fleet=fleet
+        )
+        joined = asyncio.run(_join(member, known))
+    except MissingPermission as error:
+        raise Stop(
+            exit_codes.ERROR,
+            f"{error}\n"
+            "  This requires an administrator of the cluster. Ask one to run the same command, or do it "
+            "by hand (docs/guides/installation-by-hand.md, step 3).",
+        ) from None
+    except (TargetError, ValueError) as error:
+        raise Stop(exit_codes.ERROR, f"{context} cannot join: {error}") from None
+    if not wanted.quiet:
+        _print_join_result(member, joined)
+    return joined.found.uid
 
 
 def cluster_name_of(context: str) -> str:
@@ -220,9 +226,10 @@ def _check_identity(context: str, name: str, found: NodeLocation, known: Mapping
             f"to join that cluster again, add `--name {same[0]}`"
         )
     if name in known and known[name] != found.uid:
+        named = "" if context == name else f" --name {name}"
         raise LocalFault(
             f"a different cluster has already joined as {name}. To join this cluster under another name, add "
-            f"`--name`. Only if {name} was rebuilt: `failover unjoin {name} --gone`, then join again"
+            f"`--name`. Only if {name} was rebuilt: `failover join {shlex.quote(context)}{named} --rebuilt`"
         )
 
 

@@ -5,9 +5,13 @@ deployed. Others are revoked. If the user may not grant permissions, a manifest 
 """
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Any
+
+import yaml
 
 from failover.cli import exit_codes
 from failover.cli.directories import Place
@@ -68,6 +72,7 @@ class JoinOptions:
     token_for_s: int | None = None
     responder: bool = False
     witness: bool = False
+    rebuilt: bool = False
     namespaces: bool = False
     hold_replicas: bool | None = None
     named_state: bool = False
@@ -147,7 +152,7 @@ async def grant_permissions(
         raise _needs_an_administrator(name, member.context, text, refused, unknown=found.fleet is None)
     member.news += dict.fromkeys(text for one in coming for text in admin_warnings(objects_at(one, name)))
     member.news += _manifest_notices(result)
-    if member.place.is_pushed:
+    if member.place.is_pushed and not member.wanted.rebuilt:
         member.news.append(
             f"The controllers do not have this change yet. Copy {member.kubeconfig} into the "
             "--secrets folder of each controller, set the new path in "
@@ -216,6 +221,9 @@ async def provide_token(member: JoiningCluster, found: NodeLocation, policy: Pol
 
     A cluster that was joined from another machine keeps its token, unless its account is new or the user asks for a new token.
     """
+    if member.wanted.rebuilt:
+        await _replace_kubeconfig(member, found.uid)
+        return
     if member.joined_elsewhere(policy):
         if found.fleet and member.wanted.token_for_s is None:
             member.news.append(
@@ -228,6 +236,19 @@ async def provide_token(member: JoiningCluster, found: NodeLocation, policy: Pol
             "installed controllers a new token, run `failover rotate-tokens`."
         )
     await _renew_token(member, found.uid)
+
+
+async def _replace_kubeconfig(member: JoiningCluster, uid: str) -> None:
+    """Point the kubeconfig at the rebuilt cluster. A token keeps its lifetime, and a credential plugin stays."""
+    user: dict[str, Any] = {}
+    with suppress(OSError, yaml.YAMLError, LookupError, TypeError, ValueError):
+        user = dict(yaml.safe_load(member.kubeconfig.read_bytes())["users"][0]["user"])
+    if "exec" in user and member.wanted.token_for_s is None:
+        document = yaml.safe_load(kubeconfig_of(member.cluster.config, "", uid, member.context))
+        document["users"][0]["user"] = user
+        write_private(member.kubeconfig, yaml.safe_dump(document, sort_keys=False))
+    else:
+        await _write_token(member, uid, member.wanted.token_for_s or lifetime_s(str(user.get("token", ""))))
 
 
 async def _renew_token(member: JoiningCluster, uid: str) -> None:
@@ -249,6 +270,11 @@ async def _renew_token(member: JoiningCluster, uid: str) -> None:
                 return
             member.news.append("The cluster refused the controller's token, which was replaced.")
             lasting_s = lifetime_s(token)
+    await _write_token(member, uid, lasting_s)
+
+
+async def _write_token(member: JoiningCluster, uid: str, lasting_s: int | None) -> None:
+    cluster = member.cluster
     token = await make_token(cluster, lasting_s)
     if (
         lasting_s is not None

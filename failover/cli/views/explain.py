@@ -11,6 +11,7 @@ from failover.cli.views.status_entries import cause_entries
 from failover.cli.views.status_tables import cordons_of, replicas, stale_warning, verdict_word
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
+from failover.model.reasons import if_rebuilt
 from failover.model.text import without_name
 from failover.model.user import User
 from failover.status.causes import causes_of
@@ -269,6 +270,7 @@ def _show_cluster(status: Status, item: ClusterRow) -> None:
         render.paragraph(
             f"replicas cannot be read: {without_name(item['inventory_error'], item['name'])}", indent="  "
         )
+        render.paragraph(if_rebuilt(item["name"]), indent="  ")
     for sentence in item["odd"]:
         render.paragraph(f"unusual: {sentence}", indent="  ")
     change = (

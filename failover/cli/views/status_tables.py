@@ -11,6 +11,7 @@ from failover.cli.views import databases
 from failover.cli.views.ages import age
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
+from failover.model.reasons import if_rebuilt
 from failover.model.records import label_of
 from failover.model.text import without_name
 from failover.model.user import User
@@ -267,6 +268,7 @@ def _cluster_notes(status: Status, item: ClusterRow, moved: OutagePlace | None) 
         found.append(item["sentence"])
     if item["inventory_error"]:
         found.append(without_name(item["inventory_error"], item["name"]))
+        found += [if_rebuilt(item["name"])] if moved else []
     return found
 
 

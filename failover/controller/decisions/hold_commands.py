@@ -22,6 +22,7 @@ from failover.model.journal import PersonSaid
 from failover.model.operator_state import Pause
 from failover.model.policy import Fleet
 from failover.model.snapshot import VANTAGE, Cordon
+from failover.model.text import without_name
 from failover.planner.what_if.witnesses import blind_vantages, cordon_warnings
 
 
@@ -135,17 +136,25 @@ class HoldCommands:
         entries = context.policy.fleet.clusters_in(domain)
         if domain.kind is not DomainKind.CLUSTER or len(entries) != 1:
             raise UsageError(f"--identity takes one cluster; {domain} is not a cluster")
-        await context.observed.read_cluster(context.policy, entries[0].name)
-        uid = context.observed.identity_mismatches.get(entries[0].name, "")
+        name, observed = entries[0].name, context.observed
+        seen = await observed.read_cluster(context.policy, name)
+        uid = seen.uid if seen else observed.identity_mismatches.get(name, "")
         if not uid:
+            raise UsageError(f"cannot read {name}: {without_name(observed.inventory_errors[name], name)}")
+        if request.uid not in ("", uid):
+            raise UsageError(f"the controller's kubeconfig of {name} leads to kube-system UID {uid}")
+        if seen and not request.uid:
             raise UsageError(
-                f"cluster {entries[0].name} has the same identity (kube-system UID) as "
+                f"cluster {name} has the same identity (kube-system UID) as "
                 "before, so there is nothing to accept with --identity"
             )
+        for other in context.policy.fleet.region_of.keys() - {name}:
+            if observed.identities.get(other) == uid:
+                raise UsageError(f"the kubeconfig of {name} leads to the member {other}: fix the kubeconfig")
         answer = await self._journal_command(
-            "ack", request, caller, {"accepted": uid, "cluster": entries[0].name}, f"{domain} identity {uid}"
+            "ack", request, caller, {"accepted": uid, "cluster": name}, f"{domain} identity {uid}"
         )
-        context.observed.accept_identity(entries[0].name, uid)
+        observed.accept_identity(name, uid)
         return answer
 
     def _cordon_target(self, text: str) -> str:

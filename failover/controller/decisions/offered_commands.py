@@ -56,8 +56,8 @@ def request_of_command(command: str) -> dict[str, Any]:
             return start | {"kind": "repair", "domain": zone}
         case ["approve" | "resume-run" | "abort" as verb, run]:
             return {"verb": verb, "run": run, "reason": "status says so"}
-        case ["ack", target, "--identity"]:
-            return {"verb": "ack", "target": target, "identity": True}
+        case ["join", cluster, "--rebuilt"]:
+            return {"verb": "ack", "target": f"cluster/{cluster}", "identity": True}
         case ["database", "switch" | "promote" | "rejoin" as verb, name, _, cluster, *_]:
             move = "rejoin" if verb == "rejoin" else "switch"
             return start | {"kind": move, "domain": name, "cluster": cluster, "accept_loss": verb != "switch"}

@@ -81,6 +81,8 @@ class Election:
         else:
             leadership.trouble = ""  # a standby renews no lease, so its last failed renewal is of the past
             context.clear_store_error()
+            if context.observed.identity_mismatches:  # the leader may have accepted a rebuilt cluster
+                await self.persistence.load_identities()
             if before.partition(";")[0] != leadership.standby.partition(";")[0]:
                 context.emit_event("standby", f"standing by: {leadership.standby}")
 

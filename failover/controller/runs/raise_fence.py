@@ -24,7 +24,8 @@ class FenceRaiser:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._fenced: set[tuple[ClusterName, Epoch]] = set()
+        self._fenced: set[tuple[ClusterName, str, Epoch]] = set()
+        """With the cluster's identity, because a rebuilt cluster has a new fence."""
         self._tries: dict[tuple[RunId, ClusterName], int] = {}
         self._failures: dict[tuple[RunId, ClusterName], Refusal] = {}
 
@@ -38,9 +39,9 @@ class FenceRaiser:
         entry = next((one for one in context.policy.fleet.clusters if one.name == cluster), None)
         if epoch is None:
             return False
-        if entry is None or entry.fence is not FenceMode.POLICY or (cluster, epoch) in self._fenced:
-            return True
         uid = context.observed.identities.get(cluster, "")
+        if entry is None or entry.fence is not FenceMode.POLICY or (cluster, uid, epoch) in self._fenced:
+            return True
         change = RaiseFence(cluster=cluster, cluster_uid=uid, epoch=epoch)
         # The fence is no step of the plan, so its attempts are counted here: each intent needs an id of its own (I30).
         tries = self._tries[run.id, cluster] = self._tries.get((run.id, cluster), 0) + 1
@@ -63,7 +64,7 @@ class FenceRaiser:
             return False
         if self._failures.pop((run.id, cluster), None):
             context.blocked_steps.target_answers(run.id, blocked)
-        self._fenced.add((cluster, epoch))
+        self._fenced.add((cluster, uid, epoch))
         return True
 
     def _block(self, run: Run, cluster: ClusterName, steps: Sequence[StepId]) -> None:

@@ -29,6 +29,7 @@ from failover.model.objects import ObjectRef
 from failover.model.observation import ProbeKind, ProbeResult
 from failover.model.policy import Application, FenceMode, Policy, WorkloadRef
 from failover.model.ports import Followable, InventoryFreshness
+from failover.model.reasons import if_rebuilt
 from failover.model.records import OwnedName, ServerAnswer, ZoneState
 from failover.policy.selection import FleetListings
 from failover.probes.cluster_state import nodes_result, read_error_result, workloads_result
@@ -247,7 +248,8 @@ class ObservedFleet:
                 policy = self.selected_with({name: listings}) or policy
             seen = await cluster.inventory(workloads_at(policy, name), not_before=began if anew else NEVER)
             seen = replace(seen, listings=listings) if listings else seen
-            self.own_writes.require_seen(name, seen.workloads, seen.taken_mono)
+            if self.identities.get(name) == seen.uid:  # a rebuilt cluster counts its versions anew
+                self.own_writes.require_seen(name, seen.workloads, seen.taken_mono)
             seen = await with_cron_jobs(cluster, seen, self.once_cron_jobs(name))
         except TargetError as error:
             ended = self._ports.clock.now().mono
@@ -280,8 +282,7 @@ class ObservedFleet:
             return True
         sentence = (
             f"the kubeconfig of {name} now points to a different cluster (kube-system has UID "
-            f"{seen.uid}, expected {known}): its data is ignored and nothing is changed there; if the "
-            f"cluster was rebuilt, run `failover ack cluster/{name} --identity`"
+            f"{seen.uid}, expected {known}): its data is ignored and nothing is changed there; {if_rebuilt(name)}"
         )
         self.inventory_errors[name] = sentence
         if self.identity_mismatches.get(name) != seen.uid:
@@ -292,6 +293,8 @@ class ObservedFleet:
     def accept_identity(self, name: ClusterName, uid: str) -> None:
         """A person confirms that the cluster with this UID is the right one."""
         self.identity_mismatches.pop(name, None)
+        if self.identities.get(name) != uid:
+            self.own_writes.forget(name)
         self.identities[name] = uid
 
     def highest_fence(self, owner: str = "") -> int:

@@ -22,6 +22,9 @@ class OwnWrites:
         if state.resource_version.isdecimal():
             self._written[cluster, state.ref] = (int(state.resource_version), at_mono)
 
+    def forget(self, cluster: ClusterName) -> None:
+        self._written = {key: value for key, value in self._written.items() if key[0] != cluster}
+
     def require_seen(self, cluster: ClusterName, states: Iterable[WorkloadState], began_mono: float) -> None:
         """Raises Unavailable if a read that began after a change does not show that change."""
         for state in states if self._written else ():

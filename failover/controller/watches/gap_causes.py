@@ -16,7 +16,7 @@ from failover.model.expiry import PAGES_BEFORE, ExpiryStage, expiry_stage, expir
 from failover.model.ids import ApplicationName, ClusterName, RegionName, Subject, VantageName
 from failover.model.inventory import lacks_permission
 from failover.model.policy import FenceMode, Policy, VantageEntry
-from failover.model.reasons import Problem
+from failover.model.reasons import Problem, if_rebuilt, rebuilt_command
 from failover.model.text import join_abbreviated
 from failover.model.verdict import SignalState, Verdict, VerdictKind
 from failover.planner.what_if.witnesses import (
@@ -88,17 +88,17 @@ def _cluster_causes(context: Context, judged: dict[ClusterName, Verdict]) -> Ite
                 "whether the API server has to be restarted.",
                 commands=(f"failover rbac --fence --cluster {name}",),
             )
-        if (fresh and not error) or _is_down(judged.get(name)):
-            continue
         if name in observed.identity_mismatches:
             yield Cause(
                 code="cluster-replaced",
                 subject=name,
                 sentence=f"the kubeconfig of {name} now points to a different cluster than before, so "
                 "failover neither reads nor changes that cluster",
-                remedy="If the cluster was rebuilt, accept its new identity. Otherwise, fix the kubeconfig.",
-                commands=(f"failover ack cluster/{name} --identity",),
+                remedy="If the cluster was rebuilt, take it back. Otherwise, fix the kubeconfig.",
+                commands=(rebuilt_command(name),),
             )
+            continue
+        if (fresh and not error) or _is_down(judged.get(name)):
             continue
         age = f"has not been read for {duration(now - seen.taken_mono)}" if seen else "has never been read"
         why = _without_name(closed or error, name) or "the API server does not finish its response"
@@ -107,7 +107,7 @@ def _cluster_causes(context: Context, judged: dict[ClusterName, Verdict]) -> Ite
             code="cluster-unreadable",
             subject=name,
             sentence=f"cluster {name} {age}, and receives no new replicas until failover can read its nodes and workloads: {why}",
-            remedy="Fix this error, then check that failover can read every cluster."
+            remedy=f"Fix that; {if_rebuilt(name)}."
             if is_local_fault
             else "Vantages may still reach the cluster's API server. Check the API server's "
             "load, and the network path from the controller.",

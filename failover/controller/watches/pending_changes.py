@@ -19,6 +19,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.objects import ObjectRef, OwnedObject, WantedObject
 from failover.model.plan import RunKind
+from failover.model.reasons import if_rebuilt
 from failover.model.text import counted, join_abbreviated
 from failover.model.verdict import VerdictKind
 from failover.planner.objects.comparison import is_applied
@@ -79,8 +80,7 @@ def _missed_deletions(context: Context, known: Collection[ClusterName]) -> Itera
         if cluster in known and deletion.application not in busy:
             rebuilt = cluster in context.observed.identity_mismatches
             why = (
-                "the kubeconfig now points to a different cluster (if the cluster was "
-                "rebuilt, accept its new identity with `failover ack`)"
+                f"the kubeconfig now points to a different cluster ({if_rebuilt(cluster)})"
                 if rebuilt
                 else _why_deletion_waits(context, deletion)
             )
@@ -212,7 +212,9 @@ def _why_manual(context: Context, deployed: Deployed, cluster: ClusterName, uid:
     """Returns why the pending changes need another deploy by a person; "" if automation may apply them."""
     application, observed = deployed.release.application, context.observed
     wanted = context.releases.wanted.get(application)
-    if cluster in observed.identity_mismatches or (uid and observed.identities.get(cluster, uid) != uid):
+    if cluster in observed.identity_mismatches:
+        return f"the cluster's identity has changed since the deploy; {if_rebuilt(cluster)}"
+    if uid and observed.identities.get(cluster, uid) != uid:
         return f"the cluster's identity has changed since the deploy; run `failover deploy {application}` to apply the objects"
     if cluster in context.releases.unpromoted.get(application, ()):
         return (

@@ -14,10 +14,14 @@ from failover.execution.guards.ongoing_outages import (
 )
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.displaced import RunSummary, moves_whole_clusters
+from failover.model.dns_names import canonical_value
+from failover.model.endpoints import endpoint_values
 from failover.model.ids import ApplicationName
 from failover.model.journal import RunState
-from failover.model.plan import Plan, RunKind
+from failover.model.plan import ApplicationPlan, Plan, RunKind
+from failover.model.policy import ClusterEntry
 from failover.model.reasons import Refusal
+from failover.model.records import RecordSet
 from failover.model.text import counted
 from failover.model.time import exponential_backoff_s
 from failover.model.verdict import SignalState
@@ -33,7 +37,7 @@ def blast_radius_refusals(plan: Plan, situation: GuardContext, *, automatic: boo
 
     Steering one application away from one cluster counts for that application alone. It never blocks another application or the
     evacuation of a region. For automation, a lost region counts even if nothing was moved away from it. For a drain, a region
-    counts until its failback, even if it is healthy again.
+    counts until its failback, even if it is healthy again. A drain that leaves its region in service is not limited.
     """
     if plan.run_kind not in LIMITED_RUN_KINDS or (not automatic and _repeats_drain(plan, situation)):
         return
@@ -42,6 +46,8 @@ def blast_radius_refusals(plan: Plan, situation: GuardContext, *, automatic: boo
     others = tuple(loss for loss in ongoing_outages(history, situation) if loss.region not in regions)
     away = {loss.region for loss in others}
     if plan.run_kind is RunKind.DRAIN:
+        if not automatic and all(_stays_in_service(region, plan, situation) for region in regions):
+            return
         away = regions_awaiting_failback(history, situation) - regions
     elif automatic and moves_whole_clusters(plan):
         away |= lost_regions(situation) - regions
@@ -49,6 +55,33 @@ def blast_radius_refusals(plan: Plan, situation: GuardContext, *, automatic: boo
     if automatic:
         yield from _rate_limit_refusals(others, situation)
         yield from _backoff_refusals(regions, history, situation)
+
+
+def _stays_in_service(region: str, plan: Plan, situation: GuardContext) -> bool:
+    """Whether the region's other clusters carry on with every application that the drain moves, as in a blue/green replacement."""
+    entries = [one for one in situation.policy.fleet.clusters if one.region == region]
+    leaving = [one for one in entries if one.name in plan.sources]
+    staying = [one for one in entries if one.name in plan.served and one.name not in plan.sources]
+    parts = (part for part in plan.applications if part.left_out is None)
+    return bool(staying) and all(_carries_on(part, leaving, staying) for part in parts)
+
+
+def _carries_on(part: ApplicationPlan, leaving: list[ClusterEntry], staying: list[ClusterEntry]) -> bool:
+    """Whether `staying` ends up with each workload that `leaving` ran, and in each DNS name that led to `leaving`."""
+
+    def leads_to(held: RecordSet | None, entries: list[ClusterEntry]) -> bool:
+        return held is not None and any(
+            canonical_value(held.record_type, value) in endpoint_values(one, held.record_type)
+            for value in held.answered
+            for one in entries
+        )
+
+    old, new = ({one.name for one in entries} for entries in (leaving, staying))
+    ran = {row.workload for row in part.placements if row.cluster in old and row.before}
+    runs = {row.workload for row in part.placements if row.cluster in new and row.after}
+    return ran <= runs and all(
+        leads_to(one.after, staying) for one in part.records if leads_to(one.before, leaving)
+    )
 
 
 def _repeats_drain(plan: Plan, situation: GuardContext) -> bool:

@@ -22,6 +22,7 @@ from failover.planner.moves.stuck import Stuck, describe_stuck, replicas_in, stu
 from failover.planner.moves.volumes import stays_with_its_data
 from failover.planner.placement.eligibility import (
     application_down_refusal,
+    closed_to_drain,
     drained_since_loss,
     failing_clusters,
     health_rank,
@@ -137,6 +138,10 @@ def placement_requests(
     """Return a `PlacementRequest` for each workload of the application."""
     without_traffic = _clusters_without_traffic(fleet, application, targets)
     without_traffic |= drained_since_loss(fleet, application)
+    if closed := closed_to_drain(fleet, application):
+        without_traffic |= closed.difference(
+            clients_in(fleet, application).shares({}) if application.dns else ()
+        )
     idle = idle_after_suspension(fleet, application, targets)
     unmoved = {
         ref
@@ -349,12 +354,16 @@ def candidates(
     moves_away = fleet.unplanned or fleet.request.run_kind is RunKind.DRAIN
     further = _rank_by_traffic(fleet, application, workload, targets) if moves_away else {}
     last = _last_resort_clusters(fleet, application) if moves_away else frozenset()
+    closed = closed_to_drain(fleet, application)
     for rule in sorted(workload.placement, key=lambda rule: rule.cluster):
         if rule.cluster in fleet.sources:
             continue
         refusal = targets.get(rule.cluster) or application_down_refusal(fleet, application, rule.cluster)
         if refusal is not None:
             notes[f"{rule.cluster} takes no replicas: {refusal.sentence}"] = None
+            continue
+        if rule.cluster in closed:
+            notes[f"{rule.cluster} takes no replicas and no clients before its failback"] = None
             continue
         state = fleet.state(rule.cluster, workload.ref)
         if state is None:

@@ -17,6 +17,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, PlacementRequest, idle_after_suspension
 from failover.planner.placement.eligibility import (
     application_down_refusal,
+    closed_to_drain,
     drained_since_loss,
     failing_while_away,
     is_only_api_unreachable,
@@ -49,7 +50,7 @@ def moved_traffic(
 
     incomplete = {row.cluster for move in moves if move.least for row in move.placements if not row.after}
     incomplete.update(cluster for case in cases if case.least for cluster in case.without_traffic)
-    incomplete.update(idle_after_suspension(fleet, application, targets))
+    incomplete.update(idle_after_suspension(fleet, application, targets), closed_to_drain(fleet, application))
     incomplete.update(failing_while_away(fleet, application), drained_since_loss(fleet, application))
 
     def takes_traffic(cluster: ClusterName) -> bool:

@@ -27,6 +27,7 @@ from failover.planner.moves.moved_traffic import moved_traffic
 from failover.planner.moves.step_order import StepOrder, running_sources
 from failover.planner.moves.volumes import empty_volume_warning, has_local_data, refusal_for_data
 from failover.planner.placement.adapter import JointPlacement
+from failover.planner.placement.eligibility import closed_to_drain
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import Move, move_of
 from failover.planner.records.record_changes import Traffic
@@ -310,12 +311,14 @@ def _writer_behind_probe(
     return None
 
 
-def _uncounted_clusters(without_traffic: frozenset[ClusterName], targets: Eligibility) -> str:
+def _uncounted_clusters(
+    without_traffic: frozenset[ClusterName], targets: Eligibility, closed: Collection[ClusterName]
+) -> str:
     """Names the clusters whose replicas do not count, and why: an operator may lift a cordon."""
     uncounted = [
-        f"{cluster} ({refusal.sentence})"
+        f"{cluster} ({refusal.sentence if refusal else 'fail it back first'})"
         for cluster in sorted(without_traffic)
-        if (refusal := targets.get(cluster)) is not None
+        if (refusal := targets.get(cluster)) is not None or cluster in closed
     ]
     return (
         f"; replicas in {', '.join(uncounted)} do not count as capacity: no DNS name sends clients to them"
@@ -332,7 +335,7 @@ def _shortage_refusal(
     without_traffic: frozenset[ClusterName],
 ) -> Refusal | None:
     """Refuses the move if the remaining clusters cannot carry the demand (I9, I11)."""
-    uncounted = _uncounted_clusters(without_traffic, targets)
+    uncounted = _uncounted_clusters(without_traffic, targets, closed_to_drain(fleet, application))
     return (
         _unless_overridden(fleet, _refuse_unknown_demand(fleet, application, moves))
         or _unless_overridden(fleet, _refuse_no_target(fleet, application, moves, targets, uncounted))

@@ -87,6 +87,17 @@ def failing_while_away(fleet: FleetView, application: Application) -> set[Cluste
     return {name for name in failing if presence_in(fleet, application, name) is Presence.AWAY}
 
 
+def closed_to_drain(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
+    """The clusters that await the application's failback, if the plan is a drain. They get no replicas and no more clients.
+
+    However healthy they look, only a failback checks their stability and version. After a loss they are better than nothing.
+    """
+    if fleet.request.run_kind is not RunKind.DRAIN or not fleet.snapshot.away:
+        return frozenset()
+    others = set(application.clusters) - fleet.sources
+    return frozenset(name for name in others if presence_in(fleet, application, name) is Presence.AWAY)
+
+
 def drained_since_loss(fleet: FleetView, application: Application) -> set[ClusterName]:
     """The clusters that were drained after the clients had left the lost sources. Automation does not undo that for the same loss."""
     if fleet.request.by_person or not fleet.unplanned:

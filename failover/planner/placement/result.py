@@ -21,7 +21,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest
 from failover.planner.moves.stuck import replicas_in
 from failover.planner.placement.adapter import JointPlacement
-from failover.planner.placement.eligibility import application_down_refusal
+from failover.planner.placement.eligibility import application_down_refusal, closed_to_drain
 from failover.planner.steps.release_stuck import StuckRelease, stuck_to_release
 
 
@@ -258,7 +258,11 @@ def _placements(
     targets: Eligibility,
     given_up: dict[ClusterName, int],
 ) -> tuple[Placement, ...]:
-    """One row for each cluster that has the object, sources included."""
+    """One row for each cluster that has the object, sources included.
+
+    A drain has none for a cluster that awaits its failback: a row with replicas would put that cluster back into use.
+    """
+    unused = (closed_to_drain(fleet, case.application) & case.without_traffic) - given_up.keys()
     workload, totals = case.workload, placed.totals.get(case.key, {})
     placed_elsewhere = {
         cluster: total
@@ -269,7 +273,7 @@ def _placements(
     rows = []
     for rule in sorted(workload.placement, key=lambda rule: rule.cluster):
         state = fleet.state(rule.cluster, workload.ref)
-        if state is None:
+        if state is None or rule.cluster in unused:
             continue
         after = state.wanted - given_up.get(rule.cluster, 0)
         if rule.cluster in case.candidates and rule.cluster not in given_up:

@@ -24,6 +24,7 @@ from failover.planner.objects.webhook_workloads import companions, is_webhook_wo
 from failover.planner.target.cluster_replicas import ClusterReplicas, replicas_by_cluster
 from failover.planner.target.division import divide_replicas, fill_by_weight, placement_digest
 from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.target.succession import replaced_clusters
 from failover.planner.together.groups import Group, groups_of, runs_in_each
 
 Baseline = dict[ClusterName, int]
@@ -71,6 +72,14 @@ def _compute_baseline(fleet: FleetView, application: Application) -> BaselineRow
     for item in found.values() if fleet.residents else ():
         found[item.workload.ref] = _without_standbys(fleet, application, item, found)
     totals = {ref: total for ref, item in found.items() if (total := _edited_total(fleet, item)) is not None}
+    for ref in list(totals):
+        if replaced := replaced_clusters(fleet, found[ref].workload):
+            found[ref] = found[ref].with_baseline(dict.fromkeys(replaced, 0))
+            totals[ref] = found[ref].total
+            if totals[ref] == sum(
+                found[ref].at(rule.cluster).resting for rule in found[ref].workload.placement
+            ):
+                del totals[ref]
     for ref, item in found.items() if application.beside is not None else ():
         if _baseline_is_at_standby(item):
             rows = {name: structs.replace(one, by_person=False) for name, one in item.clusters.items()}
