@@ -167,7 +167,7 @@ def with_release_note(fleet: FleetView, part: ApplicationSteps) -> ApplicationSt
         row.cluster for row in plan.placements if row.after and (fleet.returns or fleet.carries(row.cluster))
     }
     if application.dns:
-        after &= published_in(fleet, application, plan.zoned_records())
+        after &= published_in(fleet, application, zip(plan.record_zones, plan.records, strict=False))
     notes = []
     for cluster in sorted(after - before):
         found = image_differences(fleet, application, cluster, before)

@@ -77,9 +77,7 @@ def refuse_missed_release(
     difference = missed_release if updates else why_other_version
     for cluster in () if fleet.request.at_once else sorted(clusters):
         if found := difference(fleet, application, cluster):
-            sentence = (
-                f"clients would return to another release: {found}; deliver the same release to both first"
-            )
+            sentence = f"clients would return to another release: {found}; deliver the same release to both, or add `--override version`"
             refusal = Refusal(
                 code="version", sentence=sentence, application=application.name, overridable=True
             )
