@@ -13,7 +13,7 @@ from enum import StrEnum
 from typing import ClassVar, TypeAlias
 
 from failover.model.codec import later
-from failover.model.ids import ApplicationName, DatabaseName, RunId
+from failover.model.ids import ApplicationName, ClusterName, DatabaseName, RunId
 from failover.model.kept_connections import KeptRequests
 
 DRILL_PREFIX = "drill/"
@@ -28,6 +28,11 @@ class DrillMethod(StrEnum):
     APPLICATION = "application"
     REGION = "region"
     TRAFFIC = "traffic"
+    STANDBY = "standby"
+
+    @property
+    def moves_clients(self) -> bool:
+        return self not in (DrillMethod.PLAN, DrillMethod.STANDBY)
 
 
 class DrillOutcome(StrEnum):
@@ -49,7 +54,7 @@ class Drill:
     """A drill as defined in the policy.
 
     `cron` is "" if only people start the drill. The `domains`, such as `region/north`, are drilled in turn. `hold_s` is how
-    long traffic stays away. `stop_at` is the limit on failed requests, in percent.
+    long traffic stays away, or a standby may take to work. `stop_at` is the limit on failed requests, in percent.
     """
 
     name: str
@@ -137,6 +142,23 @@ class UnprovenApplication:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class DrilledStandby:
+    """One application in one standby cluster. `faults` fail the drill. `gaps` say what the drill cannot show. `ran`: the started
+    workloads were ready, and the application's check did not fail.
+    """
+
+    application: ApplicationName
+    cluster: ClusterName
+    faults: tuple[str, ...] = ()
+    gaps: tuple[str, ...] = ()
+    ran: bool = False
+
+    @property
+    def title(self) -> str:
+        return f"{self.application} in {self.cluster}"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class DrillBegan:
     """A drill has begun. A refused or missed drill ends in the same batch of journal entries.
 
@@ -156,6 +178,7 @@ class DrillBegan:
     stays: tuple[str, ...] = ()
     lags: tuple[Lag, ...] = ()
     not_proven: tuple[UnprovenApplication, ...] = later(())
+    standbys: tuple[DrilledStandby, ...] = later(())
 
     def can_prove(self, application: str) -> bool:
         return all(one.application != application for one in self.not_proven)
@@ -172,6 +195,8 @@ class DrillMeasured:
     recoveries: tuple[Recovery, ...]
     requests: Requests
     kept: KeptRequests | None = later(None)
+    standbys: tuple[DrilledStandby, ...] = later(())
+    """The only result of a drill with `how: standby`, which moves no clients."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -57,6 +57,7 @@ class LiveControllerState:
     """Whether the controller's software version can read a drill's journal entries about keep-alive connections."""
     reads_suspensions: bool = True
     """Whether it can read the runs that suspend and restore addresses."""
+    reads_standby_drills: bool = True
     reads_advice: bool = True
     """Its release knows the journal fields that `without_advice` removes."""
 

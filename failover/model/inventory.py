@@ -88,6 +88,8 @@ class WaitingReplicas:
     message: str = ""
 
 
+VOLUMES_PENDING = "ContainerCreating"
+"""The reason of a starting replica that may be waiting for a Secret or ConfigMap to mount."""
 RESTARTED_FOR = "failover/restarted-for"
 PROGRESS_DEADLINE_S = 600.0
 """Kubernetes' own default of `progressDeadlineSeconds`."""

@@ -372,6 +372,11 @@ class Plan:
         )
 
     @property
+    def starts_standby(self) -> bool:
+        """Whether a drill pre-scales a standby, without any failing cluster."""
+        return self.prepares and not self.sources
+
+    @property
     def ends_preparation(self) -> bool:
         """Whether the plan removes replicas that were pre-scaled for a loss that was never confirmed."""
         return self.run_kind is RunKind.PREPARATION and bool(self.undoes)
@@ -379,7 +384,7 @@ class Plan:
     @property
     def answers_loss(self) -> bool:
         """Whether the plan responds to failing clusters: an evacuation, a steering, or pre-scaling for either."""
-        return self.run_kind.answers_loss or self.prepares
+        return self.run_kind.answers_loss or (self.prepares and not self.starts_standby)
 
     @property
     def short_hash(self) -> str:

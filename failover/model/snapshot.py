@@ -129,6 +129,8 @@ class Snapshot:
     """Clusters from which finished runs moved an application. Replicas that are still requested there need no further replacement."""
     resting: BaselineRecordMap = field(default_factory=dict)
     """The baseline replicas of workloads that runs have scaled and that have not returned to their baseline."""
+    drilled: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
+    """The standbys that run only for a drill."""
     suspected: frozenset[ApplicationName] = frozenset()
     """Applications that were pre-scaled for a loss that was not confirmed. Automation removes the extra replicas."""
     written: tuple[RecordSet, ...] = ()

@@ -116,6 +116,11 @@ def _drill_notifications(status: Status) -> Iterator[PagingAlert]:
     for one in (*drills["recent"], *filter(None, [drills["under_way"]])):
         outcome, what = one["outcome"], f"Drill {one['name']} of {one['domain']}"
         played = outcome is None or DrillOutcome(outcome).played
+        does = (
+            "starts a standby and stops it again"
+            if one["how"] == DrillMethod.STANDBY
+            else "moves traffic away and then back"
+        )
         began = PagingAlert(
             key=f"drill/{one['id']}/began",
             code="drill-began",
@@ -124,7 +129,7 @@ def _drill_notifications(status: Status) -> Iterator[PagingAlert]:
             title=f"{what} has begun",
             since=one["began_at"],
             details=(
-                f"{one['actor']} started this drill. This is not an outage: the drill moves traffic away and then back automatically.",
+                f"{one['actor']} started this drill. This is not an outage: the drill {does} automatically.",
             ),
             commands=("failover status", "failover drill stop"),
             applications=tuple(one["applications"]),

@@ -43,17 +43,18 @@ class DrillSpec(Document):
         max_length=1000,
         description="Failure domains to test, such as `region/eu-west`. Each run of the drill tests the next domain in the list.",
     )
-    how: Literal["plan", "application", "region", "traffic"] = Field(
+    how: Literal["plan", "application", "region", "traffic", "standby"] = Field(
         description="What the drill does. `plan` changes nothing: it plans for the loss, and runs live checks of "
         "permissions, credentials and standbys. `application` moves the listed `applications` away and back. "
         "`region` drains the failure domain, waits, and fails back. `traffic` moves only traffic away and "
-        "back, and keeps the replicas running, like `drain --keep-running`."
+        "back, and keeps the replicas running, like `drain --keep-running`. `standby` starts one replica of "
+        "each workload in the domain's standbys, checks the application there and stops it; no traffic moves."
     )
     applications: list[Name] = Field(
         [],
         max_length=1000,
-        description="Applications to test. Required with `how: application`. With `how: plan` or "
-        "`how: traffic`, limits the drill to these applications.",
+        description="Applications to test. Required with `how: application`. With `how: plan`, "
+        "`traffic` or `standby`, limits the drill to these applications.",
     )
     databases: list[Name] = Field(
         [],
@@ -62,7 +63,9 @@ class DrillSpec(Document):
         "the same region as those other databases (`beside`) do not move either.",
     )
     hold: Duration = Field(
-        600.0, description="How long the drill keeps the failure domain drained before it fails back."
+        600.0,
+        description="How long the drill keeps the failure domain drained before it fails back. "
+        "With `how: standby`: how long the standby may take to become ready and pass its check.",
     )
     stop_at: Percent = Field(
         f"{STOP_AT:g}%",

@@ -131,5 +131,9 @@ def without_drill_side_effects(status: Status, conditions: Iterable[Condition]) 
             )
             continue
         # With one domain away on purpose, the loss of another is a second loss, which no policy promises to survive.
-        excused = one.code == "promise" and under_way is not None and under_way["how"] != DrillMethod.PLAN
+        excused = (
+            one.code == "promise"
+            and under_way is not None
+            and under_way["how"] not in (DrillMethod.PLAN, DrillMethod.STANDBY)
+        )
         yield replace(one, severity=Severity.INFO) if excused else one

@@ -164,3 +164,22 @@ def test_a_message_becomes_one_short_line_that_steers_no_terminal() -> None:
     assert plain("a\x1b[2J\nb\u202ec\t d") == "a [2J b c d"
     assert len(plain("long " * 999)) == MESSAGE_CHARS_MAX
     assert plain(None) == ""
+
+
+def test_a_pod_that_waits_for_its_volumes_names_the_secrets_and_config_maps_that_it_needs() -> None:
+    volumes = [
+        {"secret": {"secretName": "keys"}},
+        {"secret": {"secretName": "extra", "optional": True}},
+        {
+            "projected": {
+                "sources": [{"configMap": {"name": name}} for name in ("kube-root-ca.crt", "settings")]
+            }
+        },
+        {"emptyDir": {}},
+    ]
+    before, after = (
+        pod(*NOT_READY, condition("PodReadyToStartContainers", one)) for one in ("False", "True")
+    )
+    before["spec"]["volumes"] = after["spec"]["volumes"] = volumes
+    assert waiting(before)[0].message.endswith("mount Secret keys, ConfigMap settings")
+    assert (waiting(before)[0].cause, waiting(after)[0].message) == (WaitCause.STARTING, "")

@@ -57,6 +57,7 @@ def test_a_policy_without_them_has_none_in_its_generation(tmp_path: Path) -> Non
         ({"how": "application", "applications": ["shop"]}, "applications[0]", "add orders to `databases`"),
         ({"databases": ["order"]}, "databases[0]", "did you mean 'orders'"),
         ({"databases": ["orders"]}, "databases[0]", "`driver: manual`"),
+        ({"how": "standby", "stopAt": "1%"}, "stopAt", "remove `stopAt`"),
         ({"stopAt": 0.5}, "stopAt", "such as 0.5%"),
         ({"cron": "0 10"}, "cron", "has 2 fields"),
         ({"timezone": "Mars"}, "timezone", "no time zone"),

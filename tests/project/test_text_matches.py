@@ -41,7 +41,6 @@ ALLOWED = {
     "web/reports.py": ("_STATUS_OF_OLDER_VANTAGE",),
     # These only choose how a sentence reads.
     "cli/membership/application_probe.py": ("HTTP ",),
-    "execution/drills/wording.py": ("(DrillOutcome.PASSED, PLANNED)",),
     "execution/guards/rules.py": ("_OVERRIDE",),
     "health/checks/passes.py": ("BY_HTTPS",),
     "planner/placement/result.py": ("('keeps', 'takes', 'gives')",),

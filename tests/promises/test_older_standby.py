@@ -10,7 +10,9 @@ from failover.controller.leading.peers import Note
 from failover.execution.runs.outcome import outcome_of
 from failover.lab.virtual import run_virtual
 from failover.model.codec import canonical_json
+from failover.model.errors import UsageError
 from failover.model.policy import OnShortage
+from tests.controller import test_standby_drills as drills
 from tests.controller.test_slow_api_servers import slow_down
 from tests.promises.journal_fields import journal_fields
 from tests.support.database_fleet import NORTH, SOUTH, WEST, DatabaseFleet, database_policy, play
@@ -19,6 +21,9 @@ from tests.support.manifests import a_site
 
 KNOWN = set((Path(__file__).parent / "before-incidents/journal-fields.txt").read_text().split())
 ADVICE = {"ApplicationPlan.unknown_capacity", "ObjectRow.replaceable", "Refusal.to_replace"}
+OF_STANDBY_DRILLS = {"DrillBegan.standbys", "DrillMeasured.standbys"} | {
+    f"DrilledStandby.{name}" for name in ("application", "cluster", "faults", "gaps", "ran")
+}
 
 
 def add_standby(fleet: FakeFleet, *, upgraded: bool) -> None:
@@ -34,7 +39,7 @@ async def journaled_advice(fleet: FakeFleet) -> set[str]:
 
 
 def test_every_new_field_is_kept_from_an_older_standby() -> None:
-    assert journal_fields() - KNOWN == ADVICE
+    assert journal_fields() - KNOWN == ADVICE | OF_STANDBY_DRILLS
 
 
 @pytest.mark.parametrize("upgraded", [False, True])
@@ -78,3 +83,15 @@ def test_an_immutable_field_in_the_plan_or_during_the_run(*, field: str, upgrade
         await site.fleet.stop()
 
     run_virtual(story())
+
+
+def test_a_standby_drill_waits_for_the_upgrade() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        add_standby(fleet, upgraded=False)
+        with pytest.raises(UsageError, match="upgrade"):
+            await drills.say(fleet, "drill-run")
+        assert not drills.records(fleet)
+        add_standby(fleet, upgraded=True)
+        assert not (await drills.say(fleet, "drill-plan"))["refusals"]
+
+    drills.play(story, drills.with_standby())

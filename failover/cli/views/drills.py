@@ -24,6 +24,7 @@ def show_drill_plan(planned: dict[str, Any], output: render.Format) -> None:
     does = {
         DrillMethod.PLAN: f"plans for the loss of {domain} and checks permissions, credentials and standbys; it changes nothing",
         DrillMethod.APPLICATION: f"moves its applications away from {domain}, waits for {hold}, and fails back",
+        DrillMethod.STANDBY: f"starts the standbys in {domain}, gives them {hold} to pass their checks, and stops them; no traffic moves",
         DrillMethod.REGION: f"drains {domain}, keeps it drained for {hold}, and fails back",
         DrillMethod.TRAFFIC: f"moves traffic away from {domain} for {hold}, and fails back; workloads there keep running",
     }

@@ -294,7 +294,11 @@ _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
         f"schedule {event['schedule']}: {event['result']}{_reason_suffix(event['sentence'])}"
     ),
     "drill-began": _describe_drill_start,
-    "drill-measured": lambda row, event, step: f"drill {event['id']} measured: {_recoveries(event)}",
+    "drill-measured": lambda row, event, step: (
+        f"drill {event['id']} measured: {_recoveries(event)}"
+        if "standbys" not in event
+        else f"drill {event['id']} has checked the standby"
+    ),
     "drill-turned": lambda row, event, step: f"drill {event['id']} is failing back: {event['reason']}",
     "drill-ended": lambda row, event, step: f"drill {event['id']} {event['outcome']}: {event['sentence']}",
     "incident-measured": lambda row, event, step: f"run {event['run']} measured: {_recoveries(event)}",

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from math import inf
 
 from failover.controller.state.context import Context
-from failover.controller.state.starting import starting_clusters
+from failover.controller.state.starting import is_outside_writer_region, starting_clusters
 from failover.controller.state.stopped import stops_or_starts
 from failover.health.shared_outages import SharedOutages, may_be_chance, shared_outages
 from failover.model.dns_names import absolute_name, canonical_value
@@ -241,7 +241,9 @@ class OutageFinder:
         published = [subject.cluster] if self._is_published(application, subject.cluster) else []
         if subject.cluster in starting_clusters(self._context, application, published):
             return True
-        return not published and (not runs or self._is_outside_writer_region(application, subject.cluster))
+        return not published and (
+            not runs or is_outside_writer_region(self._context, application, subject.cluster)
+        )
 
     def _is_published(self, application: Application, cluster: ClusterName) -> bool:
         entry = self._context.policy.fleet.cluster(cluster)
@@ -256,14 +258,6 @@ class OutageFinder:
                 ):
                     return True
         return False
-
-    def _is_outside_writer_region(self, application: Application, cluster: ClusterName) -> bool:
-        context = self._context
-        if application.beside is None:
-            return False
-        writer = context.databases.state(context.policy.database(application.beside), context.now()).writer
-        region_of = context.policy.fleet.region_of
-        return writer is not None and region_of[writer] != region_of[cluster]
 
     def _region_outages(
         self, region: RegionName, entries: list[ClusterEntry], judgement: Judgement

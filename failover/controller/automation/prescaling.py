@@ -12,6 +12,7 @@ from failover.controller.automation.failing_places import FailingPlaces, Replica
 from failover.controller.automation.jobs import AutomationJob, Proposal
 from failover.controller.automation.outages import domain_of
 from failover.controller.state.context import Context
+from failover.controller.state.standby_drills import kept_running
 from failover.execution.guards.admission import (
     automation_blockers,
     select_applications,
@@ -176,7 +177,7 @@ class ApplicationPreScaling(AutomationJob[tuple[ReplicaCall, ...]]):
 
     def _note_trials(self, calls: Sequence[ReplicaCall], now: float) -> None:
         """Note which standbys run for comparison, and begin the pause of those that were stopped."""
-        prescaled = self.context.history.preparations
+        prescaled = _prescaled_for_failures(self.context)
         running = {one for one in calls if one.trial_since is not None and one.application in prescaled}
         self._ended_trials.note_attempt(self._on_trial - running, now)
         self._ended_trials.keep_only(calls)
@@ -257,7 +258,9 @@ class PreScalingCleanup(AutomationJob[UnneededReplicas]):
     def note_verdicts(self, judgement: Judgement) -> None:
         """Note which clusters fail now, and which applications need their replacement replicas."""
         now, history = self.context.now().mono, self.context.history
-        self._needed_at = {name: self._needed_at.get(name, now) for name in history.preparations}
+        self._needed_at = dict.fromkeys(_prescaled_for_failures(self.context), now) | {
+            name: at for name, at in self._needed_at.items() if name in history.preparations
+        }
         if history.preparations:
             calling = (one.application for one in self._places.calls() if one.trial_since is None)
             suspended = (one.application for one in history.suspensions.values() if one.active)
@@ -310,6 +313,9 @@ class PreScalingCleanup(AutomationJob[UnneededReplicas]):
             )
             for name in run.applications
         }
+        waiting = waiting.union(
+            *(kept_running(context, run) for run in standing.values() if run.plan.starts_standby)
+        )
         names = frozenset(context.history.preparations.keys() - busy - waiting - self._still_needing(now))
         runs = tuple(run for run in standing.values() if not names.isdisjoint(run.applications))
         return (runs, names) if runs else None
@@ -333,6 +339,15 @@ class PreScalingCleanup(AutomationJob[UnneededReplicas]):
     def select(self, allowed: Plan) -> Plan | None:
         """Accept even a plan without steps, because its run records that the pre-scaling is over."""
         return allowed if any(part.left_out is None for part in allowed.applications) else None
+
+
+def _prescaled_for_failures(context: Context) -> list[ApplicationName]:
+    """The pre-scaled applications, except those that only a drill has started."""
+    return [
+        name
+        for name, runs in context.history.preparations.items()
+        if not all(run.plan.starts_standby for run in runs)
+    ]
 
 
 def _calls_for_replicas(verdict: Verdict | None) -> bool:

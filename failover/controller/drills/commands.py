@@ -11,9 +11,11 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from failover.controller.decisions.hold_commands import find_domain
+from failover.controller.decisions.open_run import open_run
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.drills import readiness, service
 from failover.controller.drills.kept_connections import announcing, open_connections
+from failover.controller.drills.standby_preflight import plan_standby_drill, shown_plan
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.execution.drills.ending import not_proven_clause
@@ -33,7 +35,7 @@ from failover.model.drills import (
     Lag,
 )
 from failover.model.errors import Refused, UsageError
-from failover.model.ids import VantageName
+from failover.model.ids import Domain, VantageName
 from failover.model.journal import Entry, RunState
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
@@ -109,13 +111,22 @@ class DrillCommands:
             await self._journal([began, *filter(None, [ended])], caller, answer)
             if ended is not None:
                 return answer
-            drain = api.Starting(**_drain_request(began), hash=found.answer["hash"])
             try:
-                await self.execute(api.START, drain, Caller(actor=f"{DRILL_PREFIX}{began.id}", brief=True))
+                await self._start(began, found.answer)
             except Refused as error:
                 ended = _refused_result(began, error.refusals)
                 await self.context.append([(DRILLS, ended)])
             return _answer(began, ended)
+
+    async def _start(self, began: DrillBegan, planned: api.Data) -> None:
+        """Opens the drill's first run. Raises Refused."""
+        actor = f"{DRILL_PREFIX}{began.id}"
+        if began.drill.how is not DrillMethod.STANDBY:
+            drain = api.Starting(**_drain_request(began), hash=planned["hash"])
+            await self.execute(api.START, drain, Caller(actor=actor, brief=True))
+        elif not planned["empty"]:
+            plan: Plan = from_plain(Plan, planned["plan"])
+            await open_run(self.context, plan, actor=actor, reason=drill_request_fields(began)["reason"])
 
     async def stop(self, request: api.Said, caller: Caller) -> api.Data:
         async with self.lock:
@@ -124,10 +135,11 @@ class DrillCommands:
                 raise Refused([Refusal(code="no-drill", sentence="no drill is under way")])
             held = ", once `failover resume` ends the pause" * (self.context.operator_state.pause is not None)
             already = " already" * (record.turned is not None)
+            undo = "and fail back" if record.began.drill.how.moves_clients else "its replicas"
             answer = {
                 "drill": record.id,
                 "outcome": None,
-                "sentence": f"the drill has{already} been told to stop and fail back{held}",
+                "sentence": f"the drill has{already} been told to stop {undo}{held}",
             }
             reason = f"{caller.actor} stopped the drill" + f": {request.reason}" * bool(request.reason)
             await self._journal(
@@ -166,6 +178,10 @@ class DrillCommands:
         if self.alone:
             raise UsageError("a drill needs a running controller to measure it and to fail back")
         drill, history = _find_drill(context, request.name), context.journal.drills
+        if older := readiness.older_controllers(context, drill):
+            raise UsageError(
+                f"upgrade controller {join_abbreviated(older)} first: its version does not know `how: standby`"
+            )
         domain = find_domain(context.policy.fleet, request.domain or next_domain(drill, history))
         if str(domain) not in drill.domains:
             raise UsageError(
@@ -176,6 +192,26 @@ class DrillCommands:
         )
         began = first_entry_for(drill, str(domain), context.policy, context.now().wall, context.journal.head)
         began = replace(began, actor=caller.actor, reason=request.reason, moves=moves, stays=stays)
+        if drill.how is DrillMethod.STANDBY:
+            return await self._check_standby(began, domain, request)
+        return await self._check_move(began, domain)
+
+    async def _check_standby(self, began: DrillBegan, domain: Domain, request: api.Drilling) -> CheckedDrill:
+        context = self.context
+        began, plan, own = await plan_standby_drill(context, began, domain)
+        conditions = conditions_of(self.status(), context.now().wall.timestamp())
+        refusals = self._other_drill() or [
+            *readiness.fleet_state_refusals(context, began.drill, plan, conditions),
+            *own,
+        ]
+        return CheckedDrill(began=began, answer=shown_plan(plan, request), refusals=_first_of_each(refusals))
+
+    def _other_drill(self) -> list[Refusal]:
+        other = self.context.journal.drills.under_way
+        return [Refusal(code="drill", sentence=f"drill {other.id} is under way")] if other else []
+
+    async def _check_move(self, began: DrillBegan, domain: Domain) -> CheckedDrill:
+        context, drill, moves = self.context, began.drill, began.moves
         plans, planner = drill.how is DrillMethod.PLAN, Caller(actor=f"{DRILL_PREFIX}{began.id}")
         # A person's what-if, since a loss is answered in every mode by somebody.
         loss = api.Planning(assume_down=[began.domain], applications=drill.applications, looks=True)
@@ -186,9 +222,7 @@ class DrillCommands:
         )
         plan: Plan = from_plain(Plan, answer["plan"])
         (outcome,) = (await context.survivability([domain])).outcomes
-        unsurvived, refusals = list(readiness.survivability_refusals(outcome, moves)), list[Refusal]()
-        if (other := context.journal.drills.under_way) is not None:
-            refusals.append(Refusal(code="drill", sentence=f"drill {other.id} is under way"))
+        unsurvived, refusals = list(readiness.survivability_refusals(outcome, moves)), self._other_drill()
         status, moved = self.status(), moves if plans else [one.application for one in plan.applications]
         not_proven = tuple(service.not_proven(context, began, moved))
         began = replace(began, lags=tuple(self._lags(plan)), not_proven=not_proven)
@@ -211,11 +245,7 @@ class DrillCommands:
             refusals += (*failing, *readiness.fleet_state_refusals(context, drill, plan, conditions))
             refusals += (*_plan_refusals(began, plan, answer), *unsurvived, *unmeasured)
             refusals += readiness.release_refusals(context.snapshot(), context.policy, plan)
-        return CheckedDrill(
-            began=began,
-            answer=answer,
-            refusals=tuple({one.code: one for one in reversed(refusals)}.values())[::-1],
-        )
+        return CheckedDrill(began=began, answer=answer, refusals=_first_of_each(refusals))
 
     def _lags(self, plan: Plan) -> Iterator[Lag]:
         """Yield the current replication lag of each database whose primary the plan moves."""
@@ -262,6 +292,10 @@ def _plan_refusals(began: DrillBegan, plan: Plan, answer: api.Data) -> Iterator[
         )
 
 
+def _first_of_each(refusals: list[Refusal]) -> tuple[Refusal, ...]:
+    return tuple({one.code: one for one in reversed(refusals)}.values())[::-1]
+
+
 def _find_drill(context: Context, name: str) -> Drill:
     drills = {one.name: one for one in context.policy.drills}
     if name in drills or (not name and len(drills) == 1):
@@ -279,6 +313,9 @@ def _refused_result(began: DrillBegan, refusals: tuple[Refusal, ...]) -> DrillEn
 
 def _answer(began: DrillBegan, ended: DrillEnded | None) -> api.Data:
     if ended is None:
-        does = "moves the clients away from" if began.drill.how is DrillMethod.TRAFFIC else "drains"
+        does = {
+            DrillMethod.TRAFFIC: "moves the clients away from",
+            DrillMethod.STANDBY: "starts the standby in",
+        }.get(began.drill.how, "drains")
         return {"drill": began.id, "outcome": None, "sentence": f"the drill {does} {began.domain}"}
     return {"drill": began.id, "outcome": ended.outcome.value, "sentence": ended.sentence}

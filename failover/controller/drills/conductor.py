@@ -24,6 +24,7 @@ from failover.controller.drills.kept_connections import failures_so_far, measure
 from failover.controller.drills.leftovers import Leftover, leftovers, unreadable_zones
 from failover.controller.drills.readiness import describe_unhealthy
 from failover.controller.drills.service import failing_traffic
+from failover.controller.drills.standby import LOOK_EVERY_S, StandbyDrill
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.execution.drills.ending import final_entry
@@ -46,6 +47,7 @@ from failover.model.drills import (
     DRILLS,
     DrillEnded,
     DrillMeasured,
+    DrillMethod,
     DrillOutcome,
     DrillTurned,
     Recovery,
@@ -73,6 +75,7 @@ class Conductor:
         """A running total: the drill's id, the monotonic time up to which its test requests are counted, and the counts."""
         self._refused: tuple[float, str] | None = None
         """Since when the drill's failback has been refused, and why."""
+        self._standby: StandbyDrill | None = None
 
     def consider(self) -> None:
         """Start the next step in the background, if one is due and the previous one has finished."""
@@ -85,13 +88,15 @@ class Conductor:
 
     async def stop(self) -> None:
         await cancel_and_wait(self._task)
+        self._standby = None
 
     async def _tick(self) -> None:
         """Advance the current drill, if any, and measure the recovery from recent real outages."""
         with suppress(StoreError, Conflict):  # told where it began, and tried again
             async with self._lock:
                 if (record := self._context.journal.drills.under_way) is not None:
-                    await self._advance(record)
+                    of_standby = record.began.drill.how is DrillMethod.STANDBY
+                    await (self._advance_standby if of_standby else self._advance)(record)
             await measure_incidents(self._context)
 
     async def _advance(self, record: DrillRecord) -> None:
@@ -128,12 +133,28 @@ class Conductor:
                 ended = final_entry(
                     record, runs, requests, move.stranded, measure_kept(context, record, runs)
                 )
-                ended = with_losses(context, record, ended)
-                await context.append([(DRILLS, ended)])
-                context.drill_doing, self._refused = "", None
-                context.emit_event("drill.ended", f"drill {record.id} {ended.outcome}: {ended.sentence}")
+                await self._end(record, ended)
             case _:
                 assert_never(move)
+
+    async def _advance_standby(self, record: DrillRecord) -> None:
+        context = self._context
+        if self._standby is None or self._standby.id != record.id:
+            self._standby = StandbyDrill(context, record.id)
+        move = await self._standby.next_action(record)
+        if isinstance(move, KeepWaiting):
+            context.drill_doing, self._next_mono = move.doing, context.now().mono + LOOK_EVERY_S
+        elif isinstance(move, DrillEnded):
+            await self._end(record, move)
+        else:
+            await context.append([(DRILLS, move)])
+
+    async def _end(self, record: DrillRecord, ended: DrillEnded) -> None:
+        context = self._context
+        ended = with_losses(context, record, ended)
+        await context.append([(DRILLS, ended)])
+        context.drill_doing, self._refused = "", None
+        context.emit_event("drill.ended", f"drill {record.id} {ended.outcome}: {ended.sentence}")
 
     def _collect_state(self, record: DrillRecord, runs: tuple[Run, ...]) -> DrillSituation:
         context, own = self._context, {run.id for run in runs}

@@ -11,7 +11,7 @@ from failover.controller.drills.clients import mono_of, sample_max_age_s
 from failover.controller.state.context import Context
 from failover.execution.drills.fold import DrillRecord
 from failover.execution.drills.keep_alive import kept_requests, with_more_failures
-from failover.model.drills import DrillBegan, DrillMethod
+from failover.model.drills import DrillBegan
 from failover.model.ids import VantageName
 from failover.model.journal import Run
 from failover.model.kept_connections import KeptOrder, KeptRequests
@@ -36,7 +36,7 @@ def kept_order(context: Context) -> KeptOrder | None:
     """
     record = context.journal.drills.under_way
     began = record.began if record is not None else context.kept_counts.announced
-    if began is None:
+    if began is None or not began.drill.how.moves_clients:
         return None
     every = build_kept_targets(context.policy, began, context.member_targets())
     # An inferred check that proves nothing on a new connection proves nothing on a kept one.
@@ -65,7 +65,7 @@ async def open_connections(context: Context, began: DrillBegan, seen: Mapping[Va
 
     The drill begins afterwards, so the wait is no part of its time of recovery.
     """
-    if began.drill.how is DrillMethod.PLAN or not isinstance(context.ports.prober, Dialer):
+    if not began.drill.how.moves_clients or not isinstance(context.ports.prober, Dialer):
         return False
     context.kept_counts.announced = began
     order, began_mono = kept_order(context), context.now().mono

@@ -54,11 +54,18 @@ def fleet_state_refusals(
         due = first_due(other.cron, other.timezone, now)
         if due is not None and due < now + timedelta(seconds=wait_s + drill.hold_s):
             waits = f", after {short_duration(wait_s)} of `connectionDrain`," * bool(wait_s)
+            does = "would keep traffic away" if drill.how.moves_clients else "may wait for the standby"
             sentence = (
-                f"this drill would keep traffic away for {short_duration(drill.hold_s)}{waits} and so "
+                f"this drill {does} for {short_duration(drill.hold_s)}{waits} and so "
                 f"would overlap drill {other.name}, which is due at {due:%H:%M %Z}"
             )
             yield Refusal(code="next-drill", sentence=sentence)
+
+
+def older_controllers(context: Context, drill: Drill) -> list[str]:
+    """The controllers that could not lead any more once this drill is in the journal."""
+    older = [one.name for one in context.controllers() if not one.reads_standby_drills]
+    return older if drill.how is DrillMethod.STANDBY else []
 
 
 def paging_refusals(conditions: Iterable[Condition]) -> Iterator[Refusal]:

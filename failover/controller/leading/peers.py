@@ -65,6 +65,7 @@ class Note:
     reads_kept: bool = False
     reads_suspensions: bool = False
     reads_advice: bool = False
+    reads_standby_drills: bool = False
     volume: Space | None = None
     backups: BackupState | None = None
     bursts: BurstOrder | None = later(None)
@@ -181,6 +182,7 @@ class Peers:
             reads_kept=True,
             reads_suspensions=True,
             reads_advice=True,
+            reads_standby_drills=True,
             bursts=self.bursts,
             backups=context.backups if context.backups != BackupState() else None,
             volume=context.store_space.own,
@@ -299,6 +301,7 @@ class Peers:
             reads_kept=note.reads_kept,
             reads_suspensions=note.reads_suspensions,
             reads_advice=note.reads_advice,
+            reads_standby_drills=note.reads_standby_drills,
         )
 
     def rows(self) -> list[ControllerRow]:

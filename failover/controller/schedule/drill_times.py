@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from failover.controller.drills.readiness import older_controllers
 from failover.controller.state.context import Context
 from failover.execution.drills.selection import first_entry_for, next_domain
 from failover.execution.guards.admission import SCHEDULE_PREFIX
@@ -35,7 +36,7 @@ def drill_of(policy: Policy, schedule: str) -> Drill | None:
 def skipped_drill_entries(context: Context, finished: JobFinished) -> list[tuple[str, Entry]]:
     """Returns the journal entries for a scheduled drill that was missed or refused before it could journal anything."""
     drill = drill_of(context.policy, finished.schedule)
-    if drill is None or finished.result == "done":
+    if drill is None or finished.result == "done" or older_controllers(context, drill):
         return []
     domain = next_domain(drill, context.journal.drills)
     began = first_entry_for(drill, domain, context.policy, context.now().wall, context.journal.head)

@@ -51,6 +51,8 @@ def _check_scope(
         for name, states in read.items()
         if all(one.ready or not one.wanted for one in states) and any(one.ready for one in states)
     }
+    # A drill checks its standby itself, and reports a failure.
+    warm = {name for name in warm if (name, application.name) not in context.history.drilled}
     if application.dns:
         warm &= set() if application.beside else {one for name in application.dns for one in name.clusters}
     wants = any(one.wanted for one in every) or len(read) < sum(

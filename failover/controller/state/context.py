@@ -439,6 +439,7 @@ class Context:
 
     def note_images(self) -> ImageHistories:
         """Updates the image histories from the latest inventories, and returns them."""
+        self.images.drilled = self.journal.drills.started_standbys | self.history.drilled
         self.images.note(self.policy, self.observed.inventories.values(), self._kept_away, self.now())
         return dict(self.images.histories)
 
@@ -464,6 +465,7 @@ class Context:
             cordons=self.operator_state.cordons,
             displacements=history.displacements,
             resting=moves.records,
+            drilled=history.drilled,
             suspected=frozenset(history.preparations),
             written=history.written,
             former_ttls=history.former_ttls,

@@ -28,6 +28,8 @@ class ImageTracker:
 
     def __init__(self) -> None:
         self.histories: dict[ClusterName, Mapping[WorkloadRef, ImageHistory]] = {}
+        self.drilled: Collection[tuple[ClusterName, ApplicationName]] = ()
+        """The standbys of the drill under way. Their ready replicas prove nothing before `note_drill`."""
         self._uids: dict[ClusterName, str] = {}
         self._noted: dict[ClusterName, ClusterInventory] = {}
 
@@ -64,7 +66,11 @@ class ImageTracker:
                 if state is not None and state.images and not outdated:
                     unchanged = one and before and before.images == one.images
                     one = with_images(one, state, at, last_at if unchanged else None)
-                    if state.runs_images:
+                    if (
+                        state.runs_images
+                        and state.wanted
+                        and (seen.cluster, application.name) not in self.drilled
+                    ):
                         one = with_ready_replica(
                             one, at, rolled=bool(before and before.has_old_pods), away=left
                         )
@@ -77,7 +83,11 @@ class ImageTracker:
     def note_drill(self, cluster: ClusterName, workloads: Iterable[WorkloadRef], failure: str) -> None:
         """Records the result of a standby drill that started these workloads. `failure` is "" if it passed."""
         if known := self.histories.get(cluster):
-            drilled = {ref: replace(known[ref], drill_failure=failure) for ref in workloads if ref in known}
+            drilled = {
+                ref: replace(one, drill_failure=failure, ran=one.ran if failure else one.images)
+                for ref in workloads
+                if (one := known.get(ref))
+            }
             self.histories[cluster] = {**known, **drilled}
 
     def dump(self, cluster: ClusterName) -> str:

@@ -1,8 +1,9 @@
-"""Finds the clusters in which a deploy is starting an application, whose probe is therefore expected to fail."""
+"""Finds the clusters in which an application's probe is expected to fail: it is starting, or lacks its database's writer."""
 
 from collections.abc import Collection
 
 from failover.controller.state.context import Context
+from failover.controller.state.standby_drills import drilled_clusters
 from failover.model.ids import ClusterName, Subject
 from failover.model.plan import RunKind
 from failover.model.policy import Application
@@ -11,7 +12,7 @@ from failover.model.policy import Application
 def starting_clusters(
     context: Context, application: Application, published: Collection[ClusterName]
 ) -> list[str]:
-    """Returns the failing clusters without clients, to which an unfinished deploy brings the first replicas."""
+    """Returns the failing clusters without clients, to which a drill or an unfinished deploy brings the first replicas."""
     name = application.name
     verdicts = (context.judgement.of(Subject(cluster=one, application=name)) for one in application.clusters)
     failing = {one.subject.cluster for one in verdicts if one is not None and one.kind.no_longer_serves}
@@ -21,6 +22,7 @@ def starting_clusters(
     parts = (part for plan in plans for part in plan.applications if part.application == name)
     rows = [row for part in parts for row in part.placements]
     started = {row.cluster for row in rows if row.after} - {row.cluster for row in rows if row.before}
+    started |= drilled_clusters(context, name)
     return sorted((started & failing).difference(published))
 
 
@@ -41,3 +43,11 @@ def is_first_deploy(context: Context, application: Application) -> bool:
         and not any(row.before for row in part.placements)
         for run, part in own
     )
+
+
+def is_outside_writer_region(context: Context, application: Application, cluster: ClusterName) -> bool:
+    if application.beside is None:
+        return False
+    writer = context.databases.state(context.policy.database(application.beside), context.now()).writer
+    region_of = context.policy.fleet.region_of
+    return writer is not None and region_of[writer] != region_of[cluster]

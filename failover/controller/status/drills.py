@@ -62,7 +62,11 @@ def _not_failed_back(context: Context) -> Iterator[rows.PlayedDrill]:
 def _drained_domain(context: Context, record: DrillRecord) -> str:
     own = {run.id for run in context.runs.values() if run.actor == record.actor_of_runs}
     others = {str(one.domain) for one in context.history.displacements if one.run not in own}
-    return "" if record.began.domain in others else record.began.domain
+    return (
+        ""
+        if record.began.domain in others or not record.began.drill.how.moves_clients
+        else record.began.domain
+    )
 
 
 def _record_row(record: DrillRecord, doing: str = "") -> rows.PlayedDrill:

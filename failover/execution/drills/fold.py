@@ -13,6 +13,7 @@ from failover.model.drills import (
     DrillTurned,
     IncidentMeasured,
 )
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import JournalEntry
 
 YEAR = timedelta(days=366)
@@ -46,6 +47,10 @@ class DrillRecord:
         return f"{DRILL_PREFIX}{self.id}"
 
     @property
+    def has_result(self) -> bool:
+        return self.measured is not None or self.turned is not None
+
+    @property
     def outcome(self) -> DrillOutcome | None:
         """The drill's outcome, or None while the drill is in progress."""
         return self.ended.outcome if self.ended is not None else None
@@ -61,6 +66,11 @@ class DrillHistory:
     @property
     def under_way(self) -> DrillRecord | None:
         return next((one for one in reversed(self.drills) if one.ended is None), None)
+
+    @property
+    def started_standbys(self) -> set[tuple[ClusterName, ApplicationName]]:
+        record = self.under_way
+        return {(one.cluster, one.application) for one in record.began.standbys} if record else set()
 
     def of(self, name: str) -> tuple[DrillRecord, ...]:
         """The records of the policy's `Drill` with this name."""

@@ -3,9 +3,11 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from enum import StrEnum
 
 from failover.execution.drills.fold import DrillHistory, DrillRecord, fold_drills
 from failover.execution.drills.keep_alive import KEEP_ALIVE_ADVICE, summarize_kept
+from failover.execution.drills.standby import unproven_standbys
 from failover.model.drills import (
     DrillBegan,
     DrillEnded,
@@ -25,8 +27,15 @@ from failover.model.kept_connections import KeptRequests
 from failover.model.text import capitalised, join_abbreviated
 
 UNDER_WAY, INCIDENT = "under way", "incident"
-PLANNED = "only planned"
-"""The outcome shown for a passed drill with `how: plan`, which must not suggest that traffic moved."""
+
+
+class PassWithoutMove(StrEnum):
+    """The outcome shown for a passed drill that must not suggest that traffic moved."""
+
+    PLAN = "only planned"
+    STANDBY = "standby started"
+
+
 NOT_RECORDED = KeptRequests(
     unmeasured=(
         (
@@ -145,7 +154,9 @@ def drill_report(entries: Sequence[JournalEntry], drill: str) -> DrillReport:
         began_at=record.began_at,
         ended_at=record.ended_at,
         promises=objectives,
-        not_proven=began.not_proven,
+        not_proven=tuple(unproven_standbys(record.measured.standbys))
+        if record.measured and began.standbys
+        else began.not_proven,
         requests=_requests(record),
         last_requests=next(filter(None, map(_requests, reversed(earlier))), None),
         kept_connections=kept,
@@ -191,6 +202,8 @@ def drill_summary(record: DrillRecord) -> str:
     if (ended := record.ended) is not None:
         unsaid = ended.outcome is DrillOutcome.PASSED and ended.requests.asked and ended.kept is None
         return f"{ended.sentence}; {summarize_kept(None)}" if unsaid else ended.sentence
+    if record.began.drill.how is DrillMethod.STANDBY:
+        return f"{'stopping' if record.has_result else 'checking'} the standby in {record.began.domain}"
     if record.turned is not None:
         return f"the drill is stopping early and failing back, because {record.turned.reason}"
     return (
@@ -260,8 +273,8 @@ def _past_events(history: DrillHistory) -> Iterator[PastDrillOrIncident]:
             id=one.id,
             at=one.began_at,
             domain=one.began.domain,
-            outcome=PLANNED
-            if one.began.drill.how is DrillMethod.PLAN and one.outcome == "passed"
+            outcome=PassWithoutMove[one.began.drill.how.name].value
+            if not one.began.drill.how.moves_clients and one.outcome == "passed"
             else outcome_of(one),
             sentence=drill_summary(one),
             worst=_worst_recovery(_drill_objectives(one)),
@@ -299,6 +312,10 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
     began, ended = record.began, record.ended
     if record.outcome is not None and not record.outcome.played:
         yield "The drill did not run, so it proves nothing."
+        return
+    if began.drill.how is DrillMethod.STANDBY:
+        yield "No clients moved, so outage detection, DNS changes and the recovery time were not tested."
+        yield "One replica of a workload does not show that the standby can carry the full load."
         return
     if began.drill.how is DrillMethod.PLAN:
         yield (

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 
 from failover.execution.drills.report import (
     INCIDENT,
-    PLANNED,
     DrillReport,
     ObjectiveResult,
+    PassWithoutMove,
     PastDrillOrIncident,
 )
 from failover.model.drills import DrillOutcome, Requests
@@ -130,5 +130,7 @@ def tally(year: Sequence[PastDrillOrIncident]) -> str:
 def notable(made: DrillReport) -> list[PastDrillOrIncident]:
     """Real incidents, and the other drills that did not pass."""
     return [
-        one for one in made.year if one.outcome not in (DrillOutcome.PASSED, PLANNED) and one.id != made.id
+        one
+        for one in made.year
+        if one.outcome not in (DrillOutcome.PASSED, *PassWithoutMove) and one.id != made.id
     ]

@@ -248,8 +248,8 @@ def _application_refusals(
         yield refuse("busy", sentence, run, application=name)
     if application is None or plan.run_kind.removes_objects:
         return  # what a person has ordered to go needs no mode, capacity or floor; a database's mode is the planner's
-    # Automation and the calendar deploy only what a person has deployed.
-    ordered = plan.run_kind is RunKind.DEPLOY
+    # Automation and the calendar deploy only what a person has deployed. A drill's standby is stopped in any mode.
+    ordered = plan.run_kind is RunKind.DEPLOY or (plan.ends_preparation and not plan.sources)
     least = Mode.RECOMMEND if is_drill(actor) else Mode.APPROVE
     shown_only = automatic and not ordered and application.mode.rank < least.rank
     if shown_only and not completes_manual_failover(part, plan, situation):

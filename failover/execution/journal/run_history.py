@@ -207,6 +207,18 @@ class RunHistory:
         return active_prescaling_runs(self.runs)
 
     @cached_property
+    def drilled(self) -> frozenset[tuple[ClusterName, ApplicationName]]:
+        """The standbys that run only for a drill: no failure has called for their application's replicas since."""
+        return frozenset(
+            (step.cluster, name)
+            for name, runs in self.preparations.items()
+            if all(run.plan.starts_standby for run in runs)
+            for run in runs
+            for step in run.plan.scales
+            if step.application == name
+        )
+
+    @cached_property
     def summaries(self) -> tuple[RunSummary, ...]:
         return tuple(map(self._summary_of, self.runs))
 

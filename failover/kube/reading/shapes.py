@@ -41,6 +41,27 @@ class AdmittedSpec(PodSpec):
     affinity: Raw = Raw(b"null")
     tolerations: Raw = Raw(b"null")
     priority_class_name: str | None = None
+    volumes: Raw = Raw(b"null")
+    """Read only while the pod waits for its volumes."""
+
+
+class MountedObject(ApiShape):
+    name: str | None = None
+    secret_name: str | None = None
+    optional: bool | None = None
+
+
+class VolumeSource(ApiShape):
+    secret: MountedObject | None = None
+    config_map: MountedObject | None = None
+
+
+class ProjectedSources(ApiShape):
+    sources: list[VolumeSource] | None = None
+
+
+class PodVolume(VolumeSource):
+    projected: ProjectedSources | None = None
 
 
 class OwnerReference(ApiShape):

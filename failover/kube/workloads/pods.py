@@ -11,7 +11,7 @@ from datetime import datetime
 from sys import intern
 from typing import Any
 
-from msgspec import Struct, json
+from msgspec import Raw, Struct, json
 from msgspec.structs import replace
 
 from failover.kube.reading.shapes import (
@@ -21,10 +21,11 @@ from failover.kube.reading.shapes import (
     Pod,
     PodMetadata,
     PodStatus,
+    PodVolume,
     StatusCondition,
 )
 from failover.kube.workloads.argo_rollouts import POD_HASH
-from failover.model.inventory import WaitCause, WaitingReplicas
+from failover.model.inventory import VOLUMES_PENDING, WaitCause, WaitingReplicas
 from failover.model.policy import WorkloadRef
 from failover.model.text import one_line
 from failover.model.time import Now
@@ -40,6 +41,11 @@ MESSAGE_CHARS_MAX = 200
 
 WaitGroup = tuple[WaitCause, str, float]
 
+CLUSTER_CA = "kube-root-ca.crt"
+"""The ConfigMap that Kubernetes creates in every namespace, and mounts into every pod."""
+
+_NO_VOLUMES = Raw(b"null")
+_VOLUMES = json.Decoder(list[PodVolume] | None)
 _CONTAINERS = json.Decoder(list[ContainerStatus] | None)
 
 
@@ -119,7 +125,7 @@ class ReplicaReader:
         return self._by_owner[key]
 
     def _template(self, metadata: PodMetadata, spec: AdmittedSpec) -> Template:
-        key = json.encode((metadata.labels, spec := replace(spec, node_name=None)))
+        key = json.encode((metadata.labels, spec := replace(spec, node_name=None, volumes=_NO_VOLUMES)))
         if key not in self._templates:
             self._templates[key] = Template(metadata.labels or {}, _detached_copy(spec))
         return self._templates[key]
@@ -241,7 +247,20 @@ def _not_ready_cause(
     since = _transition_time(last) if last is not None else _parse_time(created)
     for reason, message in _container_failures(status):
         return WaitCause.FAILING, plain(reason), plain(message), since
+    sandbox = conditions.get("PodReadyToStartContainers")
+    unmounted = sandbox.status == "False" if sandbox is not None else status.phase == "Pending"
+    if unmounted and (mounts := ", ".join(dict.fromkeys(_required_mounts(pod.spec)))):
+        return WaitCause.STARTING, VOLUMES_PENDING, plain(f"the pod must first mount {mounts}"), since
     return WaitCause.STARTING, "", "", since
+
+
+def _required_mounts(spec: AdmittedSpec) -> Iterator[str]:
+    """The Secrets and ConfigMaps that the pod's volumes need. A pod's status does not say which of them is missing."""
+    for volume in _VOLUMES.decode(spec.volumes) or ():
+        for source in (volume.projected.sources or ()) if volume.projected else (volume,):
+            for kind, one in (("Secret", source.secret), ("ConfigMap", source.config_map)):
+                if one is not None and not one.optional and one.name != CLUSTER_CA:
+                    yield f"{kind} {one.secret_name or one.name}"
 
 
 def _transition_time(condition: StatusCondition | None) -> float | None:

@@ -138,6 +138,10 @@ def _duty(
         return TrafficDuty.SERVES if found is TrafficDuty.EITHER and running else found
     if found is not TrafficDuty.SERVES:
         return found
+    if (cluster, application.name) in fleet.snapshot.drilled and not any(
+        name == cluster for name, _ in outlook.replicas
+    ):
+        return TrafficDuty.EITHER
     starts = any(
         count and not (state and state.ready)
         for count, state in _counts_and_states(fleet, application, cluster, running, outlook).values()

@@ -127,8 +127,9 @@ def end_prescaling(
     request = PlanRequest(run_kind=RunKind.PREPARATION, domain=runs[0][1].domain, sources=())
     fleet = view_fleet(snapshot, policy, request)
     names = snapshot.suspected.intersection(name for _, plan in runs for name in plan.changed)
+    drilled = all(plan.starts_standby for _, plan in runs)
     givers = [
-        _plan_scale_down(fleet, one)
+        _plan_scale_down(fleet, one, drilled=drilled)
         for one in fleet.policy.applications
         if one.name in names and (not only or one.name in only)
     ]
@@ -152,7 +153,9 @@ def end_prescaling(
         applications=applications,
         steps=steps,
         reasons=(
-            f"{request.domain} serves again: the replicas that were added elsewhere during its suspected outage are removed",
+            f"the drill of the standby in {request.domain} is over"
+            if drilled
+            else f"{request.domain} serves again: the replicas that were added elsewhere during its suspected outage are removed",
         ),
         assumptions=assumptions_of(policy.generation, verdicts, steps, frozenset(sources)),
         undoes=tuple(run for run, _ in runs),
@@ -160,11 +163,18 @@ def end_prescaling(
     )
 
 
-def _plan_scale_down(fleet: FleetView, application: Application) -> ApplicationFailback:
+def _plan_scale_down(fleet: FleetView, application: Application, *, drilled: bool) -> ApplicationFailback:
     build, published = Builder(application=application.name), published_in(fleet, application)
     targets = shrink_targets(
         fleet, application, grow_targets(fleet, application, FleetCapacity(fleet)), published, published
     )
+    cause = "a drill" if drilled else "an outage that was not confirmed"
+    for target in (
+        targets.values() if drilled else ()
+    ):  # a drill's replicas replace none that are stuck elsewhere
+        for name in target.goal.keys() - published:
+            if not target.replicas.at(name).resting and may_change(fleet, name):
+                target.goal[name] = 0
     unreachable = {
         name
         for one in targets.values()
@@ -177,9 +187,7 @@ def _plan_scale_down(fleet: FleetView, application: Application) -> ApplicationF
         for target in targets.values()
         for change in changes_of(fleet, target)
         if change.shrinks
-        for step in shrink_steps(
-            build, change, (), "removes replicas that were pre-scaled for an outage that was not confirmed"
-        )
+        for step in shrink_steps(build, change, (), f"removes replicas that were pre-scaled for {cause}")
     )
     rows = (row for one in targets.values() for row in placement_rows(fleet, one) if row.cluster in one.goal)
     demand, capacity = capacity_of(fleet, application, targets)

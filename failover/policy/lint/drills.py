@@ -67,6 +67,12 @@ def _check_how(item: Parsed) -> Iterator[Problem]:
     if spec.how == "traffic" and spec.databases:
         sentence = "`how: traffic` moves only traffic and performs no database switchover: remove `databases`, or set `how: region`"
         yield item.marked.problem(("spec", "databases"), sentence)
+    if spec.how == "standby":
+        for field, key in (("databases", "databases"), ("stop_at", "stopAt")):
+            if field in spec.model_fields_set:
+                yield item.marked.problem(
+                    ("spec", key), f"`how: standby` moves neither clients nor databases: remove `{key}`"
+                )
     if spec.how == "region" and spec.applications:
         sentence = "`how: region` moves all applications: remove `applications`, or set `how: application`"
         yield item.marked.problem(("spec", "applications"), sentence)
@@ -120,7 +126,7 @@ def _check_schedule(item: Parsed) -> Iterator[Problem]:
 def _connection_drain_s(item: Parsed, applications: Mapping[str, Any]) -> float:
     """The longest time for which the drill's drain may wait for open connections, before the hold begins."""
     spec = item.document.spec
-    if spec.how == "traffic":
+    if spec.how in ("traffic", "standby"):
         return 0.0
     moving = (one for name, one in applications.items() if not spec.applications or name in spec.applications)
     return max((one.connection_drain for one in moving), default=0.0)
@@ -137,10 +143,11 @@ def _check_overlaps(timed: Sequence[tuple[Parsed, Any, float]]) -> Iterator[Prob
             met := _find_close_starts(own, theirs, SECOND, timedelta(seconds=wait_s + spec.hold) + SECOND)
         ):
             whose = "this drill's next run" if other is item else f"drill {name}"
+            does = "waiting for the standby" if spec.how == "standby" else "keeping the domain drained"
             waits = f", after {short_duration(wait_s)} of `connectionDrain`," * bool(wait_s)
             yield item.marked.problem(
                 ("spec", "hold" if "hold" in spec.model_fields_set else "cron"),
-                f"keeping the domain drained for {short_duration(spec.hold)}{waits} overlaps with "
+                f"{does} for {short_duration(spec.hold)}{waits} overlaps with "
                 f"{whose}, which can be due {short_duration((met[1] - met[0]).total_seconds())} after "
                 "this drill starts: shorten `hold`, or change `cron`",
             )

@@ -1,0 +1,164 @@
+"""Plans the start of a standby drill: one replica of each workload that a standby cluster keeps at 0.
+
+The plan is pre-scaling without a source. So the baseline stays 0, a failover uses the replicas, and the end of pre-scaling stops them.
+"""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from failover.model.delivery import Certainty, would_be_reverted
+from failover.model.drills import DrilledStandby
+from failover.model.holds import HoldAbility
+from failover.model.ids import ClusterName, Domain
+from failover.model.inventory import WorkloadState
+from failover.model.plan import ApplicationPlan, Placement, Plan, RunKind
+from failover.model.plan_request import PlanRequest
+from failover.model.policy import Application, Mode, Policy, Workload
+from failover.model.reasons import Refusal
+from failover.model.snapshot import Snapshot
+from failover.model.steps import Step
+from failover.planner.fleet_view import FleetView, view_fleet
+from failover.planner.moves.losses import is_single_writer
+from failover.planner.placement.eligibility import target_refusal
+from failover.planner.steps.assumptions import assumptions_of
+from failover.planner.steps.builder import Builder, Resize
+from failover.planner.target.baseline_recording import baseline_rows
+from failover.planner.together.groups import published_in
+
+REASON = "shows that the workload can start in this standby"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StandbyStart:
+    plan: Plan
+    standbys: tuple[DrilledStandby, ...]
+
+
+def plan_standby_start(
+    snapshot: Snapshot, policy: Policy, domain: Domain, only: Collection[str]
+) -> StandbyStart:
+    """Covers every application with a standby in the domain, or `only` some."""
+    fleet = view_fleet(snapshot, policy, PlanRequest(run_kind=RunKind.PREPARATION, domain=domain, sources=()))
+    inside = {one.name for one in policy.fleet.clusters_in(domain)}
+    parts, steps, standbys, refusals = [], list[Step](), list[DrilledStandby](), list[Refusal]()
+    for application in policy.applications:
+        clusters = sorted(inside.intersection(application.clusters))
+        if not clusters or application.mode is Mode.OBSERVE or (only and application.name not in only):
+            continue
+        refusals += _unknown_refusals(fleet, application, clusters)
+        rows: list[Resize] = []
+        for cluster in clusters:
+            if stopped := _stopped_workloads(fleet, application, cluster):
+                standby, starts = _plan_standby(fleet, application, cluster, stopped)
+                standbys.append(standby)
+                rows += starts
+        if rows:
+            parts.append(_part(fleet, application, rows))
+            steps += Builder(application=application.name).grow(rows)
+    used = sorted({one.cluster for one in standbys})
+    refusals += filter(None, (target_refusal(fleet, fleet.entries[name]) for name in used))
+    verdicts = tuple((name, fleet.kind(name)) for name in used)
+    plan = Plan(
+        run_kind=RunKind.PREPARATION,
+        domain=domain,
+        sources=(),
+        policy_generation=policy.generation,
+        verdicts=verdicts,
+        applications=tuple(parts),
+        steps=tuple(steps),
+        assumptions=assumptions_of(policy.generation, verdicts, steps, frozenset()),
+        refusals=tuple(refusals),
+        resting=baseline_rows(fleet, parts, steps),
+    )
+    return StandbyStart(plan=plan, standbys=tuple(standbys))
+
+
+def _unknown_refusals(
+    fleet: FleetView, application: Application, clusters: list[ClusterName]
+) -> Iterator[Refusal]:
+    """Refuses to guess whether a cluster is a standby."""
+    for zone in (one.zone for one in application.dns if one.zone not in fleet.zones):
+        yield Refusal(code="zone-unreadable", sentence=f"zone {zone} cannot be read")
+    for cluster in clusters:
+        for ref in application.workloads_at(cluster):
+            if fleet.read_state(cluster, ref) is None:
+                why = fleet.unread(cluster, ref) or "it has not been read yet"
+                yield Refusal(code="no-inventory", sentence=f"{ref} in {cluster} is unknown: {why}")
+
+
+def _stopped_workloads(fleet: FleetView, application: Application, cluster: ClusterName) -> list[Workload]:
+    """The workloads that run only elsewhere. Empty if the cluster may have clients, which a new pod would get."""
+
+    def runs(name: ClusterName, workload: Workload) -> bool:
+        state = fleet.real_state(name, workload.ref)
+        return state is not None and state.wanted > 0
+
+    placed = [one for one in application.workloads if one.ref in application.workloads_at(cluster)]
+    if cluster in published_in(fleet, application):
+        return []
+    if not application.dns and any(runs(cluster, one) for one in placed if one.ref not in fleet.residents):
+        return []
+    return [
+        one
+        for one in placed
+        if not runs(cluster, one) and any(runs(name, one) for name in application.clusters)
+    ]
+
+
+def _plan_standby(
+    fleet: FleetView, application: Application, cluster: ClusterName, stopped: list[Workload]
+) -> tuple[DrilledStandby, list[Resize]]:
+    faults, lacks, starts = [], [], []
+    for workload in stopped:
+        state = fleet.read_state(cluster, workload.ref)
+        if state is None:
+            continue
+        if not state.exists and fleet.state(cluster, workload.ref) is None:
+            faults.append(f"{workload.ref} does not exist")
+        elif why := _why_left_stopped(fleet, workload, state):
+            lacks.append(f"{workload.ref} is not started, because {why}")
+        elif why := _why_start_fails(fleet, cluster, state):
+            faults.append(f"{workload.ref}: {why}")
+        else:
+            starts.append(Resize.of(cluster, state, 1, REASON))
+    standby = DrilledStandby(
+        application=application.name, cluster=cluster, faults=tuple(faults), gaps=tuple(lacks)
+    )
+    return standby, [] if faults else starts
+
+
+def _why_left_stopped(fleet: FleetView, workload: Workload, state: WorkloadState) -> str:
+    if is_single_writer(fleet, workload):
+        return "it is a single writer"
+    if not state.exists:
+        return "only a deploy or a failover creates it"
+    # A start would end the pause that keeps the standby from taking events.
+    return "events start it" if state.autoscaler is not None and state.autoscaler.idles else ""
+
+
+def _why_start_fails(fleet: FleetView, cluster: ClusterName, state: WorkloadState) -> str:
+    """A tool may wait for minutes before it reverts a count, so a short start would not show it."""
+    inventory = fleet.inventories[cluster]
+    delivery = would_be_reverted(inventory, state)
+    if (
+        delivery
+        and delivery.evidence is Certainty.NAMED
+        and inventory.holds.ability is not HoldAbility.UNKNOWN
+    ):
+        return f"{delivery.tool} would revert its replicas (`failover validate --live` shows the remedy)"
+    return state.unscalable
+
+
+def _part(fleet: FleetView, application: Application, starts: list[Resize]) -> ApplicationPlan:
+    """Also lists the clusters that run the workloads. While one of those fails, the standby keeps its replicas."""
+    rows = [
+        Placement(workload=one.workload, cluster=one.cluster, before=0, after=1, reason=REASON)
+        for one in starts
+    ]
+    rows += [
+        Placement(workload=ref, cluster=name, before=state.wanted, after=state.wanted, ready=state.ready)
+        for ref in dict.fromkeys(one.workload for one in starts)
+        for name in application.clusters
+        if (state := fleet.state(name, ref)) is not None and state.wanted
+    ]
+    return ApplicationPlan(application=application.name, mode=application.mode, placements=tuple(rows))
