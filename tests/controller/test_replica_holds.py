@@ -85,7 +85,8 @@ def test_holds_last_from_a_loss_to_the_failback_and_then_gits_new_count_applies(
         assert (wanted(fleet), holding(fleet)) == ([6, 9, 9], [NORTH, SOUTH, WEST])
         await carry_out(fleet, kind="failback", domain="region/north")
         await released(fleet)
-        assert wanted(fleet) == [6, 7, 6]
+        await fleet.clock.sleep(15)
+        assert (wanted(fleet), conditions(fleet)) == ([6, 7, 6], {})
 
     play(story)
 
