@@ -6,7 +6,7 @@ The plan is pre-scaling without a source. So the baseline stays 0, a failover us
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from failover.model.delivery import Certainty, would_be_reverted
+from failover.model.delivery import Certainty
 from failover.model.drills import DrilledStandby
 from failover.model.holds import HoldAbility
 from failover.model.ids import ClusterName, Domain
@@ -15,6 +15,7 @@ from failover.model.plan import ApplicationPlan, Placement, Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Mode, Policy, Workload
 from failover.model.reasons import Refusal
+from failover.model.reverts import would_be_reverted
 from failover.model.snapshot import Snapshot
 from failover.model.steps import Step
 from failover.planner.fleet_view import FleetView, view_fleet

@@ -21,11 +21,11 @@ from failover.kube.cluster import KubeCluster
 from failover.kube.connect import open_clusters
 from failover.kube.holds import release_command
 from failover.model.changes import RaiseFence
-from failover.model.delivery import would_be_reverted
 from failover.model.errors import FencedOff
 from failover.model.holds import HoldAbility, ReplicaHolds, hold_name
 from failover.model.ids import Epoch
 from failover.model.policy import WorkloadRef
+from failover.model.reverts import would_be_reverted
 from failover.model.steps import ScaleField
 from failover.policy import load
 from tests.kube.places import change, permit

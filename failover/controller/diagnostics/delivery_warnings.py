@@ -16,9 +16,10 @@ from failover.controller.diagnostics.ignore_rules import (
 )
 from failover.kube.workloads.scaled_objects import GROUP, KIND
 from failover.model.autoscaler_names import SCALED_OBJECT, autoscaler_text, limit_fields
-from failover.model.delivery import Certainty, Delivery, Tool, reverts_limits, reverts_replicas
+from failover.model.delivery import Certainty, Delivery, Tool
 from failover.model.holds import HoldAbility
 from failover.model.inventory import ClusterInventory, PermissionProblem
+from failover.model.reverts import reverts_limits, reverts_replicas
 
 TOOL_TERMS = {
     Tool.ARGO_CD: ("Argo CD", "Application", "at its next sync"),

@@ -9,13 +9,14 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
-from failover.model.delivery import Certainty, Tool, would_be_reverted
+from failover.model.delivery import Certainty, Tool
 from failover.model.holds import HoldAbility
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.image_history import RELEASE_TAKES
 from failover.model.images import is_registry_in, parse_container_image
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, WorkloadRef
+from failover.model.reverts import would_be_reverted
 from failover.model.text import join_abbreviated, short_duration
 from failover.planner.desired.policy_updates import Unlisted
 from failover.planner.desired.served_release import (
