@@ -26,11 +26,13 @@ from .servers.kubernetes.controlplane import ControlPlane, running
 from .servers.pairs import MixedPair
 from .servers.tiers import (
     ALERTMANAGER,
+    ARGO_CD,
     ARGO_ROLLOUTS,
     AXE,
     BIND,
     CHROMIUM,
     CLOUDNATIVE_PG,
+    FLUX,
     IMAGE,
     KEDA,
     KNOT,
@@ -76,6 +78,8 @@ TIER_OF_FIXTURE = {
     "cloudnative_pg_tier": CLOUDNATIVE_PG,
     "argo_rollouts_tier": ARGO_ROLLOUTS,
     "keda_tier": KEDA,
+    "flux_tier": FLUX,
+    "argo_cd_tier": ARGO_CD,
 }
 SERVER_PARAMETERS = frozenset(
     ("bind", "knot", "bind_knot", "powerdns", "powerdns_lmdb", "ministack", "real", "older")
@@ -207,6 +211,18 @@ def argo_rollouts_tier() -> None:
 @pytest.fixture(scope="session")
 def keda_tier() -> None:
     for tier in (KUBERNETES, KEDA):
+        require_tier(tier)
+
+
+@pytest.fixture(scope="session")
+def flux_tier() -> None:
+    for tier in (KUBERNETES, FLUX):
+        require_tier(tier)
+
+
+@pytest.fixture(scope="session")
+def argo_cd_tier() -> None:
+    for tier in (KUBERNETES, ARGO_CD):
         require_tier(tier)
 
 

@@ -31,6 +31,7 @@ RUN_ELSEWHERE = {
             "--store-cert east.pem --store-key east.key --listen 0.0.0.0:7443 --tls-cert tls.crt --tls-key tls.key"
         ),
     ),
+    "tests/gitops types it, beside Argo CD and Flux.": ("failover init east west --hold-replicas",),
     "tests/install types it on real nodes, with Traefik as the ingress controller.": (
         "failover install --renew",
         "failover install east west central --image registry.example/failover:0.3.0",

@@ -1,1 +1,1 @@
-"""failover beside real delivery tools."""
+"""failover beside the real Argo CD, Flux and Helm."""

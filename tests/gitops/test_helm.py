@@ -2,12 +2,13 @@
 
 import os
 import subprocess
+from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
-from tests.servers.kubernetes.controlplane import ControlPlane
+from tests.servers.kubernetes.controlplane import ControlPlane, running
 
 from .manifests import autoscaler, deployment, recipe
 from .shop import COUNTED, MOVED, Shop
@@ -18,7 +19,7 @@ pytestmark = [
 ]
 
 
-def upgrade(shop: Shop, release: int, by_server: bool, **spec: Any) -> str:
+def upgrade(shop: Shop, release: int, by_server: bool, *more: str, **spec: Any) -> str:
     """Helm's error, or "". The autoscaler follows the recipe; `spec` goes into each of the `COUNTED`."""
     chart = shop.plane.folder / shop.name
     (chart / "templates").mkdir(parents=True, exist_ok=True)
@@ -33,7 +34,7 @@ def upgrade(shop: Shop, release: int, by_server: bool, **spec: Any) -> str:
     )
     flags = (f"--namespace={shop.name}", f"--server-side={str(by_server).lower()}")
     settings = {"KUBECONFIG": str(shop.plane.folder / "admin.kubeconfig"), "HOME": str(shop.plane.folder)}
-    command = ["helm", "upgrade", "--install", "shop", str(chart), *flags]
+    command = ["helm", "upgrade", "--install", "shop", str(chart), *flags, *more]
     done = subprocess.run(command, env=os.environ | settings, text=True, capture_output=True, check=False)
     return f"{done.returncode}: {done.stderr}" if done.returncode else ""
 
@@ -61,3 +62,18 @@ def test_a_replicas_line_reverts_a_move_or_fails_the_upgrade(
     assert ('conflict with "failover-e' in error) == by_server
     assert counts["web"] == (MOVED["web"] if by_server else replicas or 1)
     assert counts["drained"] == (replicas or 1)  # a count of 0 has no field manager to conflict with
+
+
+@pytest.mark.usefixtures("kubernetes_tier")
+def test_a_hold_keeps_a_move_and_a_server_side_upgrade_needs_force(tmp_path: Path, by_server: bool) -> None:
+    with running([ControlPlane("held", tmp_path / "held", nodes=1)]) as (plane,):
+        shop = Shop(plane)
+        assert not upgrade(shop, 1, by_server, replicas=2)
+        shop.hold()
+        shop.move()
+        error = upgrade(shop, 2, by_server, replicas=2)
+        if by_server:
+            assert 'conflict with "failover-e' in error
+            assert shop.counts() == MOVED
+            error = upgrade(shop, 2, by_server, "--force-conflicts", replicas=2)
+        assert (error, shop.counts(), shop.releases()) == ("", MOVED, {2})

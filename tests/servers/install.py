@@ -16,6 +16,7 @@ from pathlib import Path
 from . import browser, conda, observers, patroni
 from .argo_rollouts.build import ARGO
 from .cloudnative_pg import build as cloudnative_pg
+from .gitops import build as gitops
 from .keda.build import KEDA
 from .kubernetes.build import BuildError, build_missing, find_programs, say
 from .tiers import DEBIAN_TIERS, LONG_TIERS, TIERS, servers_required
@@ -40,6 +41,7 @@ PACKAGES = (
     "iproute2",
     "systemd",
 )
+LONG_PACKAGES = ("git", "redis-server")
 APT = ("apt-get", "-q", "-o", "DPkg::Lock::Timeout=120")
 APT_LISTS = Path("/var/lib/apt/lists")
 
@@ -77,9 +79,9 @@ def install_packages(packages: Sequence[str], *, lists: Path = APT_LISTS) -> boo
 def main(*, long: bool = False) -> int:
     """Install and build what may be, then name every tier; exit 1 where a required one cannot run."""
     lacking = any(tier.problem() for tier in DEBIAN_TIERS) or patroni.find_postgresql() is None
-    lacking |= long and shutil.which("ip") is None
+    lacking |= long and not all(map(shutil.which, ("ip", *LONG_PACKAGES)))
     if lacking and os.geteuid() == 0 and shutil.which("apt-get"):
-        install_packages(PACKAGES)
+        install_packages(PACKAGES + LONG_PACKAGES if long else PACKAGES)
     if observers.missing():
         say("pip install octodns, ministack: into a cache of their own.")
         try:
@@ -100,8 +102,8 @@ def main(*, long: bool = False) -> int:
         if long and os.geteuid() == 0 and not find_programs()[1]:
             cloudnative_pg.build_missing()
         if long and not find_programs()[1]:
-            ARGO.build_missing()
-            KEDA.build_missing()
+            for build in (ARGO, KEDA, *gitops.BUILDS):
+                build.build_missing()
     except BuildError as error:
         say(str(error))
     problems = 0

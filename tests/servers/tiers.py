@@ -16,6 +16,7 @@ from .argo_rollouts.build import ARGO
 from .bind import find_named
 from .browser import axe_script, find_chromium
 from .cloudnative_pg import build as cloudnative_pg
+from .gitops import build as gitops
 from .keda.build import KEDA as KEDA_BUILD
 from .kubernetes.build import KUBECTL as KUBECTL_PROGRAM
 from .kubernetes.build import KUBECTL_MINOR_MIN, KUBERNETES_VERSION, find_kubectl, find_programs
@@ -197,6 +198,16 @@ def _operator_tier(name: str, build: OperatorBuild) -> Tier:
     )
 
 
+def _delivery_problem(builds: tuple[OperatorBuild, ...], *packages: str) -> str | None:
+    if missing := tuple(one.title for one in builds if not one.is_built()):
+        return f"Not built: {_listed(missing)}. `make test-long` builds once into a cache, after `make kube-servers`."
+    if not all(map(shutil.which, packages)):
+        return (
+            f"Run `apt-get install {' '.join(packages)}` as root, or `make test-long` as root, which does it."
+        )
+    return None
+
+
 def _listed(names: tuple[str, ...]) -> str:
     return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} and {names[-1]}"
 
@@ -233,7 +244,13 @@ CLOUDNATIVE_PG = Tier(
     problem=cloudnative_pg_problem,
 )
 ARGO_ROLLOUTS, KEDA = _operator_tier("argo-rollouts", ARGO), _operator_tier("keda", KEDA_BUILD)
-LONG_TIERS: tuple[Tier, ...] = (CLOUDNATIVE_PG, ARGO_ROLLOUTS, KEDA)
+FLUX = Tier(name="flux", title="Flux", problem=lambda: _delivery_problem(gitops.FLUX, "git"))
+ARGO_CD = Tier(
+    name="argo-cd",
+    title=f"Argo CD {gitops.ARGO_CD.version}",
+    problem=lambda: _delivery_problem((gitops.ARGO_CD,), "git", "redis-server"),
+)
+LONG_TIERS: tuple[Tier, ...] = (CLOUDNATIVE_PG, ARGO_ROLLOUTS, KEDA, FLUX, ARGO_CD)
 """Only `make test-long` needs and builds these."""
 DEBIAN_TIERS: tuple[Tier, ...] = (
     IMAGE,

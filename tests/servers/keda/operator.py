@@ -5,27 +5,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 
 import trustme
-import yaml
 
 from tests.servers.kubernetes.controlplane import ADMIN, START_TIMEOUT_S, ControlPlane
+from tests.servers.kubernetes.definitions import install_definitions
 from tests.servers.process import Process, wait_until
 
 from .build import KEDA
-
-DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-
-
-def _install_definitions(plane: ControlPlane) -> None:
-    paths = []
-    for one in filter(None, yaml.load_all(KEDA.crds.read_bytes(), Loader=yaml.CSafeLoader)):
-        plane.admin.create(DEFINITIONS, one)
-        paths.append(f"/apis/{one['spec']['group']}/v1alpha1/{one['spec']['names']['plural']}")
-    wait_until(
-        lambda: all(plane.admin.request("GET", path)[0] == 200 for path in paths),
-        what=f"kinds of KEDA at {plane.name}",
-        timeout_s=START_TIMEOUT_S,
-        processes=(),
-    )
 
 
 def _operator(plane: ControlPlane) -> Process:
@@ -60,7 +45,7 @@ def running_keda(planes: Sequence[ControlPlane]) -> Iterator[None]:
     """Each plane adopts its operator, so that a plane which is killed and started takes it along."""
     with ExitStack() as stack:
         for plane in planes:
-            _install_definitions(plane)
+            install_definitions(plane, KEDA.crds)
             process = _operator(plane)
             stack.callback(process.kill)
             process.start()

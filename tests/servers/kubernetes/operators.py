@@ -10,11 +10,12 @@ from tests.servers.kubernetes import build as kubernetes
 
 @dataclass(frozen=True, kw_only=True)
 class OperatorBuild:
-    """`definitions`: the pattern of its CRD files in the module."""
+    """`definitions`: the pattern of its CRD files in the module. `scripts`: files of the module that it executes."""
 
     title: str
     program: kubernetes.Program
     definitions: str
+    scripts: tuple[str, ...] = ()
 
     @property
     def version(self) -> str:
@@ -61,6 +62,9 @@ class OperatorBuild:
                 raise kubernetes.BuildError(
                     f"The module {program.module} has no CRDs: {listed.stderr.strip()}"
                 )
+            for script in map(Path, self.scripts):
+                (cache / script.name).write_bytes((listed.stdout.strip() / script).read_bytes())
+                (cache / script.name).chmod(0o755)
             unfinished = cache / ".crds"
             unfinished.write_bytes(b"\n---\n".join(source.read_bytes() for source in sources))
             unfinished.replace(self.crds)
