@@ -30,12 +30,16 @@ def with_till(fleet: Fleet) -> Iterator[None]:
     east.kubectl("-n till rollout status deployment --timeout 300s")
     record = f"server {NAME_SERVER}\nadd {TILL} {fleet.ttl_s} A {east.ingress_address()}\nsend\n"
     fleet.laptop.type(f"nsupdate -k {fleet.rig.hub}/tsig.key", given=record)
-    placement = [{"cluster": "east"}, {"cluster": "west", "group": 1}]
     spec = {
         "mode": "auto",
         "onShortage": "partial",
         "workloads": [
-            {"namespace": "till", "name": name, "placement": placement} for name in ("web", "signer")
+            {
+                "namespace": "till",
+                "name": name,
+                "placement": [{"cluster": "east"}, {"cluster": "west", "group": 1}],
+            }
+            for name in ("web", "signer")
         ],
         "dns": [{"name": TILL, "zone": "main", "ttl": f"{fleet.ttl_s}s"}],
         "probe": {"kind": "http", "port": 80, "host": TILL, "path": "/"},
