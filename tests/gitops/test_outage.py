@@ -3,12 +3,14 @@
 Git sets every count, and holds nothing for failover's sake. The witnesses are BIND, the API servers and HTTP clients.
 """
 
+import time
 from pathlib import Path
 
 import pytest
 import yaml
 
 from failover.cli import exit_codes
+from failover.controller.automation.early_return import BRIEF
 from tests.servers.gitops.argo_cd import ArgoCD
 from tests.servers.gitops.flux import Flux
 
@@ -100,8 +102,8 @@ def deliver(fleet: DeliveredFleet, settings: dict[str, Item]) -> None:
     wait_until_served(fleet, 1)
 
 
-def adopt(fleet: DeliveredFleet, *flags: str) -> None:
-    fleet.failover("init", "east", "west", *flags)
+def adopt(fleet: DeliveredFleet) -> None:
+    fleet.failover("init", "east", "west", "--hold-replicas")
     fleet.add_zone_and_vantages()
     for name in SERVING:
         fleet.edit(name, mode="auto", survives="region", failbackSteps=[100])
@@ -171,11 +173,14 @@ def lose_east_again(fleet: DeliveredFleet) -> None:
 def play(fleet: DeliveredFleet, **settings: Item) -> None:
     """`settings`: those of the tool, by application."""
     deliver(fleet, settings)
-    adopt(fleet, "--hold-replicas")
+    adopt(fleet)
     start_protection(fleet)
     lose_east(fleet)
     fleet.wait_for(lambda: "replicas-held" in fleet.conditions(), True)
+    moved_at = time.monotonic()
     release_during_the_outage(fleet)
+    # After a brief outage, automation would fail back by itself, and race the command.
+    fleet.wait_for(lambda: time.monotonic() - moved_at > BRIEF.total_seconds(), True)
     recover_with_the_old_release(fleet)
     fail_back(fleet)
     end_as_git_says(fleet)
