@@ -2,7 +2,6 @@
 
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.planner.desired.versions import VERSION
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.target import Target, Targets, failback_clusters
 from failover.planner.together.groups import scales_to_zero
@@ -28,7 +27,7 @@ def refuse_undelivered(fleet: FleetView, application: Application, targets: Targ
             state = fleet.read_state(home, target.ref)
             if state is not None and not state.exists and target.replicas.at(home).resting:
                 refusal = Refusal(
-                    code=VERSION,
+                    code="version",
                     sentence=f"cluster {home} lacks {target.ref}, which runs where clients are served; "
                     "let your delivery tool create it there first",
                     application=application.name,
