@@ -6,9 +6,12 @@ of the object keeps the live one.
 
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import TYPE_CHECKING
 
 from failover.model.autoscaler_names import SCALED_OBJECT
-from failover.model.policy import WorkloadRef
+
+if TYPE_CHECKING:  # `status` reads holds, and starts faster without the policy's types
+    from failover.model.policy import WorkloadRef
 
 AUTOSCALERS, SCALED_OBJECTS = "horizontalpodautoscalers.autoscaling", "scaledobjects.keda.sh"
 
@@ -44,7 +47,7 @@ class ReplicaHolds:
 NO_HOLDS = ReplicaHolds()
 
 
-def hold_name(ref: WorkloadRef, autoscaler: str = "") -> str:
+def hold_name(ref: "WorkloadRef", autoscaler: str = "") -> str:
     """The name of the hold on a workload or, given `Autoscaler.name`, on its autoscaler."""
     if not autoscaler:
         return f"{ref.api.plural}.{ref.api.group}/{ref.namespace}/{ref.name}"

@@ -58,7 +58,7 @@ RestoreOverrides = Annotated[
         "Restart controllers despite an unhandled outage (outage) or a run in progress (open-run).",
     ),
 ]
-Images = Annotated[
+ImageOptions = Annotated[
     list[str] | None,
     _option(
         "--image",
@@ -118,7 +118,7 @@ GitOps = Annotated[
 @app.command(rich_help_panel=SETUP_PANEL)
 def install(
     context: ControllerContexts = None,
-    image: Images = None,
+    image: ImageOptions = None,
     address: NodeAddresses = None,
     values: HelmValues = None,
     vantage: ExternalVantages = None,
