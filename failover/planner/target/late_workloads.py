@@ -10,6 +10,7 @@ from dataclasses import replace
 from difflib import SequenceMatcher
 
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.images import parse_container_image
 from failover.model.inventory import ClusterInventory
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.time import Now
@@ -43,10 +44,14 @@ def during_outage(
         name for name, seen in inventories.items() if any(_baseline(moves, seen, one.ref) for one in older)
     }
     kept = [one for one in application.workloads if one.ref not in deleted] or application.workloads
+    formers = {
+        name: _former_names([one.ref for one in kept if seen.predates(one.ref)], deleted, inventories)
+        for name, seen in lost.items()
+    }
     workloads = []
     for one in kept:
         counts = (
-            (name, _assumed(one, lost[name], inventories, moves, usual.difference(lost), deleted))
+            (name, _assumed(one, lost[name], inventories, moves, usual.difference(lost), formers[name]))
             for name in sorted(usual.intersection(lost))
             if one.by_selector and one.ref in application.workloads_at(name) and lost[name].predates(one.ref)
         )
@@ -88,7 +93,7 @@ def _assumed(
     inventories: _Inventories,
     moves: MovesAwaitingFailback,
     usual: Collection[ClusterName],
-    deleted: Sequence[WorkloadRef],
+    formers: Mapping[WorkloadRef, WorkloadRef],
 ) -> int:
     """The baseline of a new workload in a lost cluster. `usual`: the other clusters that normally run the application.
 
@@ -105,14 +110,35 @@ def _assumed(
     if not runs and any(groups[name] <= groups[lost.cluster] for name in usual if name in groups):
         return 0
     least = 0 if runs else max([1, *(one.min_replicas for one in scalers)])
-    former = _former_name(ref, deleted)
+    former = formers.get(ref)
     return max(least, _baseline(moves, lost, former) if former is not None else 0)
 
 
-def _former_name(ref: WorkloadRef, deleted: Sequence[WorkloadRef]) -> WorkloadRef | None:
-    """The deleted workload of that kind and namespace whose name is most alike."""
-    alike = (one for one in deleted if (one.object_kind, one.namespace) == (ref.object_kind, ref.namespace))
-    return max(alike, key=lambda one: SequenceMatcher(None, one.name, ref.name).ratio(), default=None)
+def _former_names(
+    added: Sequence[WorkloadRef], deleted: Sequence[WorkloadRef], inventories: _Inventories
+) -> dict[WorkloadRef, WorkloadRef]:
+    """Maps new workloads to the deleted ones of their kind and namespace that they replace.
+
+    The successor shares the most images. In a tie, all are successors: too many replicas hurt clients less than too few.
+    The successor of several takes the one whose images, and then name, are most alike.
+    """
+    images = {ref: _image_names(ref, inventories) for ref in (*added, *deleted)}
+    pairs = []
+    for old in deleted:
+        alike = (new for new in added if (new.object_kind, new.namespace) == (old.object_kind, old.namespace))
+        shared = {new: len(images[new] & images[old]) for new in alike}
+        most = max(shared.values(), default=0)
+        pairs += [
+            ((most, SequenceMatcher(None, old.name, new.name).ratio()), new, old)
+            for new in shared
+            if shared[new] == most
+        ]
+    return {new: old for _, new, old in sorted(pairs, key=lambda pair: pair[0])}
+
+
+def _image_names(ref: WorkloadRef, inventories: _Inventories) -> set[str]:
+    states = (state for seen in inventories.values() if (state := seen.workload(ref)))
+    return {parse_container_image(image).name for state in states for _, image in state.images}
 
 
 def late_demand(
