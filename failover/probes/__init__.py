@@ -3,7 +3,7 @@
 This package must not contain votes and verdicts (see `health`), credentials, or anything that changes external systems.
 """
 
-from failover.probes.addresses import why_probe_forbidden
+from failover.model.probe_addresses import why_probe_forbidden
 from failover.probes.cadence import ProbeRunner
 from failover.probes.definitions import build_definitions, build_kept_targets
 from failover.probes.kept_client import Dialer

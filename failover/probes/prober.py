@@ -17,9 +17,9 @@ from failover.model.addresses import is_address
 from failover.model.checks import Answer
 from failover.model.errors import LocalFault
 from failover.model.observation import ADDRESSES_MAX, Outcome, ProbeDefinition, ProbeKind, ProbeResult
+from failover.model.probe_addresses import why_probe_forbidden
 from failover.model.text import one_line
 from failover.probes import http
-from failover.probes.addresses import why_probe_forbidden
 from failover.probes.by_name import AddressedRequest, NameClient, Resolution, by_name_of
 from failover.probes.classify import (
     DETAIL_MAX,

@@ -108,3 +108,14 @@ def test_a_fleet_needs_a_cluster(tmp_path: Path) -> None:
         load_directory(written(tmp_path, fleet=empty))
     policy = load_directory(written(tmp_path, fleet=empty, north=OUTSIDE))
     assert [entry.name for entry in policy.fleet.clusters] == ["north-2"]
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1", "100.64.0.1"])
+def test_a_reference_warns_until_some_document_allows_its_range(tmp_path: Path, address: str) -> None:
+    def warnings(cluster: str) -> list[str]:
+        found = load(written(tmp_path, fleet=FLEET.replace("192.0.2.9", address) % "", north=cluster))
+        return [one.sentence for one in found.warnings if address in one.sentence]
+
+    (warning,) = warnings(OUTSIDE)
+    assert "probes.allowCidrs" in warning
+    assert not warnings(OUTSIDE + f"  probes: {{allowCidrs: [{address}/32]}}\n")

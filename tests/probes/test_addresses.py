@@ -3,7 +3,7 @@
 import pytest
 
 from failover.model.observation import Outcome, ProbeKind
-from failover.probes.addresses import why_probe_forbidden
+from failover.model.probe_addresses import why_probe_forbidden
 from failover.probes.prober import ProberSet
 from tests.probes.servers import definition, site
 

@@ -17,11 +17,11 @@ from failover.cli.install.site import Data
 from failover.cli.install.survey import Layout
 from failover.cli.membership.field_edits import set_field
 from failover.model.policy import Policy
+from failover.model.probe_addresses import why_probe_forbidden
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, documents_by_name
 from failover.policy.fields import NAME_PATTERN
 from failover.policy.loader import load_texts
-from failover.probes.addresses import why_probe_forbidden
 from failover.web.tokens import token_digest
 
 

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from failover.model.addresses import DOCUMENTATION_NETWORKS
+from failover.model.probe_addresses import why_probe_forbidden
 from failover.model.reasons import Problem
 from failover.model.timing import Timing
 from failover.policy.compile import Parsed, timing_of
@@ -262,6 +263,9 @@ def _check_references(item: Parsed, known: KnownNames, *, auto: bool) -> Iterato
                 yield item.marked.problem(
                     (*path, at, "region"), describe_unknown_name("region", reference.region, regions)
                 )
+            if reason := why_probe_forbidden(reference.address, known.fleet.probe_allow_cidrs):
+                sentence = f"{reason}. A vantage votes only while it reaches {REFERENCES_NEEDED} references"
+                yield item.marked.problem((*path, at, "address"), sentence, warning=True)
         inside = Counter(reference.region for reference in one.references)
         lost = sorted((inside[region] for region in regions), reverse=True)[:2]
         worst = len(one.references) - sum(lost)
