@@ -35,6 +35,7 @@ from failover.controller.schedule.calendar import Calendar
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
+from failover.controller.state.starting import is_idle_standby
 from failover.controller.status.condition_watch import ConditionWatch
 from failover.controller.status.databases import database_rows
 from failover.controller.status.document import build_status
@@ -56,6 +57,7 @@ from failover.controller.watches.monitoring_gaps import MonitoringGapWatch
 from failover.controller.watches.object_watch import ObjectWatch
 from failover.controller.watches.overwritten import OverwrittenScaleWatch
 from failover.health import Inputs, judge
+from failover.health.detector import forget_idle_turns
 from failover.model import api
 from failover.model.bursts import BurstOrder
 from failover.model.codec import to_plain
@@ -322,6 +324,7 @@ class Controller:
         if self._due("endpoints", 1.0, now):
             context.checks.find_flapping(context.health.warm_since_mono)
             context.checks.find_lossy()
+            context.health = forget_idle_turns(context.health, lambda one: is_idle_standby(context, one))
         before = context.judgement
         context.health, context.judgement = judge(
             context.health,

@@ -104,10 +104,15 @@ def _verdict_alerts(verdict: Verdict, state: HealthState, policy: Policy, now: N
             if failing
             else f"; `failover ack {verdict.subject.cluster}` ends this waiting period early"
         )
+        effect = (
+            "the application cannot fail back there"
+            if verdict.subject.application
+            else "failover places no new replicas in the cluster"
+        )
         yield _AlertDraft(
             code="held-down",
             subject=subject,
-            sentence=f"{subject} {why}, so failover places no new replicas in the cluster until {until}{ends}",
+            sentence=f"{subject} {why}, so {effect} until {until}{ends}",
         )
 
 

@@ -6,7 +6,7 @@ automation: during the "warm-up" after a start, in a "freeze" when too many regi
 keeps new replicas out of a flapping cluster.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from msgspec import Struct, structs
@@ -65,6 +65,16 @@ def release_hold_down(state: HealthState, subject: Subject | None) -> HealthStat
 
     histories = {key: release(item) if meant(key) else item for key, item in state.histories.items()}
     return structs.replace(state, histories=histories, judged={})
+
+
+def forget_idle_turns(state: HealthState, is_idle: Callable[[Subject], bool]) -> HealthState:
+    """Forgets the health changes of idle standbys: starting and stopping one is not flapping. A hold-down stays."""
+    idle = {
+        key: replace(item, turns=())
+        for key, item in state.histories.items()
+        if item.turns and not item.serving and not is_held_down(item, state.judged_mono) and is_idle(key)
+    }
+    return structs.replace(state, histories={**state.histories, **idle}) if idle else state
 
 
 def lift_freeze(state: HealthState, now: Now) -> HealthState:

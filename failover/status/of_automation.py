@@ -313,7 +313,7 @@ def _running_run_condition(run: RunRow, *, carried_on: bool) -> Condition:
     what, progress = _title(run), progress_of(run)
     if not carried_on:
         sentence = (
-            f"The {what} stopped at {run['changes_done']} of {run['changes']} changes. The next "
+            f"The {what} was last seen at {run['changes_done']} of {run['changes']} changes. The next "
             "leader resumes the run. To resume it without a controller:"
         )
         commands = (f"failover resume-run {run['id']}",)

@@ -18,6 +18,7 @@ from failover.status.outages import (
     UNFINISHED_STATES,
     OutagePlace,
     automation_hold,
+    awaits_late_replicas,
     describe_outage_end,
     failed_before_takeover,
     move_command,
@@ -185,6 +186,8 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
         )
     if run is not None and _last_run_error(status, outage):
         return f"The {run['run_kind']} failed, and automation will try again."
+    if awaits_late_replicas(status, outage):
+        return "Some of its replicas there have yet to start, or have only just started."
     if refusals := refusals_of(status, outage):
         return _describe_refusal(status, refusals[0])
     if run is not None and not (adaptive and run["state"] == "done"):
@@ -229,7 +232,7 @@ def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Con
     held = bool(status["pause"] or status["freeze"] or status["doubt"] or not is_current(status))
     told, shared = list[RefusalRow](), shared_failures(status, found)
     for outage in found:
-        if outage.application in shared or _is_only_suspended(outage):
+        if outage.application in shared or _is_only_suspended(outage) or awaits_late_replicas(status, outage):
             told += (
                 one for one in refusals_of(status, outage) if one["application"] in ("", outage.application)
             )

@@ -21,6 +21,8 @@ MOVES_AWAY = ("evacuation", "steering", "drain")
 MOVED = {"evacuation": "evacuated", "steering": "taken out of DNS", "drain": "drained"}
 NO_RUN_YET = "No run has started yet."
 UNFINISHED_STATES = ("awaiting-approval", "running", "halted")
+RECOVERY_S = 30.0
+"""How long probes may take to show that replicas which have become ready serve."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,6 +55,8 @@ class OutagePlace:
     suspended: tuple[str, ...] = ()
     """The applications whose addresses there are suspended."""
     drain_may_hurt: bool = False
+    moved_at: str | None = None
+    """When the move ended, if later runs may only have added to it."""
 
 
 def automation_hold(status: Status) -> str:
@@ -128,7 +132,7 @@ def describe_outage_end(outage: OutagePlace, now: float) -> str:
     """Returns a phrase such as `was evacuated 3 min ago` for a failed place whose applications have all been moved."""
     if outage.run is None or outage.run["state"] != "done":
         return "has nothing to move"
-    return f"was {MOVED[outage.run['run_kind']]} {ago(outage.run['closed_at'], now)} ago"
+    return f"was {MOVED[outage.run['run_kind']]} {ago(outage.moved_at or outage.run['closed_at'], now)} ago"
 
 
 def outages(status: Status) -> list[OutagePlace]:
@@ -146,12 +150,13 @@ def outages(status: Status) -> list[OutagePlace]:
 
 def _outage(status: Status, domain: str, clusters: Sequence[ClusterRow]) -> OutagePlace:
     names = tuple(item["name"] for item in clusters)
+    covered = {name for item in clusters for name in domains_of(item)}
     hosted = [
         item
         for item in status["applications"]
         if any(one["cluster"] in names and (one["last_seen"] or one["wanted"]) for one in item["clusters"])
+        or _was_evacuated(status, covered, item["name"])
     ]
-    covered = {name for item in clusters for name in domains_of(item)}
     runs = [_latest_run(status, covered, item["name"]) for item in hosted]
     dead = {
         one["application"] for one in status.get("differences", ()) if set(names).intersection(one["failing"])
@@ -179,7 +184,42 @@ def _outage(status: Status, domain: str, clusters: Sequence[ClusterRow]) -> Outa
         and all(_is_fully_moved(run, item) for run, item in zip(runs, hosted, strict=True)),
         published=published,
         suspended=suspended,
+        moved_at=max(
+            (_moved_at(status, run, item["name"]) for run, item in zip(runs, hosted, strict=True) if run),
+            key=seconds_of,
+            default=None,
+        ),
     )
+
+
+def _was_evacuated(status: Status, domains: set[str], application: str) -> bool:
+    """Such an application shows no replicas there once a release has renamed all its workloads."""
+    run = _latest_run(status, domains, application)
+    return (
+        run is not None
+        and run["run_kind"] == "evacuation"
+        and run["state"] in ("running", "done")
+        and any(
+            one["domain"] == run["domain"] and application in one["applications"]
+            for one in status.get("moves", ())
+        )
+    )
+
+
+def _moved_at(status: Status, latest: RunRow, application: str) -> str | None:
+    """The end of the first in a series of like runs. The later ones start workloads that were added since."""
+    found = latest
+    for run in reversed(status["runs"]):
+        if application in run["applications"] and run["opened_at"] < found["opened_at"]:
+            if (run["run_kind"], run["domain"], run["state"]) == (
+                latest["run_kind"],
+                latest["domain"],
+                "done",
+            ):
+                found = run
+            elif run["run_kind"] not in ("preparation", *ADDRESS_RUN_KINDS):
+                break
+    return found["closed_at"]
 
 
 def _application_outages(status: Status, lost: set[str]) -> Iterator[OutagePlace]:
@@ -269,6 +309,30 @@ def standing_refusals(status: Status) -> list[RefusalRow]:
 
 def refusals_of(status: Status, outage: OutagePlace) -> list[RefusalRow]:
     return _in_region_of(status, outage, standing_refusals(status))
+
+
+def awaits_late_replicas(status: Status, outage: OutagePlace) -> bool:
+    """Whether an application fails in the cluster that took it over, has nowhere to go, and still gets replicas from that move.
+
+    For example, a release during the outage has added a workload with 0 replicas.
+    """
+    name = outage.application
+    codes = {one["code"] for one in refusals_of(status, outage) if one["application"] in ("", name)}
+    if not name or codes != {"no-target"}:
+        return False
+    if any(
+        (one["code"], one["application"]) == ("workload-not-started", name)
+        for one in status.get("differences", ())
+    ):
+        return True
+    return any(
+        run["state"] == "running"
+        or (run["state"] == "done" and seconds_of(status["at"]) - seconds_of(run["closed_at"]) < RECOVERY_S)
+        for move in status.get("moves", ())
+        if name in move["applications"] and outage.clusters[0] not in move["clusters"]
+        if (run := _latest_run(status, {move["domain"]}, name))
+        and seconds_of(run["opened_at"]) > seconds_of(move["since"])
+    )
 
 
 def waits_for_own_run(status: Status, outage: OutagePlace) -> bool:

@@ -328,3 +328,20 @@ def test_an_evacuation_claims_prepared_replicas_in_clusters_that_too_few_vantage
         await fleet.stop()
 
     run_virtual(story())
+
+
+def test_a_new_leader_does_not_call_an_outage_that_it_has_not_judged_a_false_alarm() -> None:
+    async def story() -> None:
+        fleet = await a_fleet()
+        fleet.kill_cluster("north-1")
+        await fleet.until(lambda: runs(fleet), seconds=MINUTE, step=0.005)
+        await fleet.crash()
+        await fleet.clock.sleep(MINUTE)
+        fleet.boot()
+        await fleet.until(lambda: ready_elsewhere(fleet) == 18, seconds=3 * MINUTE, step=1)
+        abort = runs(fleet)[0].abort
+        assert abort is not None
+        assert "warming up" in abort.reason
+        await fleet.stop()
+
+    run_virtual(story())

@@ -14,7 +14,8 @@ from failover.model.ids import DomainKind
 from failover.model.inventory import Autoscaler
 from failover.model.labels import LabelRequirement
 from failover.model.listings import WorkloadListing
-from failover.model.policy import Mode, PlacementRule, Workload, WorkloadRef, WorkloadSelector
+from failover.model.observation import Outcome
+from failover.model.policy import DataProbe, Mode, PlacementRule, Workload, WorkloadRef, WorkloadSelector
 from failover.model.records import RecordSet, RecordType
 from failover.model.replicas import ReplicaMode
 from failover.status.condition import Severity
@@ -163,18 +164,19 @@ def test_a_workload_that_is_renamed_during_the_outage_gets_the_old_count(
     play(story, active=active)
 
 
-def test_a_failback_waits_until_the_cluster_has_the_new_workload() -> None:
+@pytest.mark.parametrize("together", [False, True])
+def test_a_failback_waits_until_the_cluster_has_the_new_workload(together: bool) -> None:
     async def story(fleet: FakeFleet) -> None:
         await lose_north(fleet)
         deliver(fleet, API, None, 0)
         await fleet.clock.sleep(45)
-        with pytest.raises(Refused, match="shop/api"):
+        with pytest.raises(Refused, match=r"shop/api.*let your delivery tool"):
             await fail_back(fleet)
         deliver(fleet, API, 2, None)
         await fail_back(fleet)
         assert ready(fleet, API) == (2, 0)
 
-    play(story)
+    play(story, together=together)
 
 
 @pytest.mark.parametrize(("kind", "autoscaled"), [("evacuation", False), ("drain", False), ("drain", True)])
@@ -361,3 +363,42 @@ def test_a_workload_that_is_renamed_between_the_loss_and_the_move_serves(scaled:
         await fleet.until(lambda: ready(fleet, WEB_2)[1] == 4, seconds=30, step=1)
 
     play(story)
+
+
+def test_only_the_workload_with_its_image_gets_the_count_of_a_deleted_one() -> None:
+    async def story(fleet: FakeFleet) -> None:
+        sidecar = ("proxy", "envoy:1")
+        for name in (NORTH, SOUTH):
+            fleet.clusters[name].workloads[WEB].images = (("main", "web:1"), sidecar)
+        await fleet.clock.sleep(30)
+        await lose_north(fleet)
+        await fleet.crash()
+        fleet.boot()
+        await fleet.clock.sleep(120)
+        delete_web(fleet, SOUTH)
+        for ref, image in ((API, "web:2"), (WEB_2, "reviews:2")):
+            fleet.clusters[SOUTH].add(ref, 0).images = (("main", image), sidecar)
+        await fleet.clock.sleep(45)
+        assert (ready(fleet, API)[1], ready(fleet, WEB_2)[1]) == (4, 1)
+        assert conditions(fleet)["loss"].summary.endswith("was evacuated 3 min ago")
+
+    play(story)
+
+
+@pytest.mark.parametrize("helps", [True, False])
+def test_nobody_is_asked_to_move_an_application_while_its_new_workload_starts(helps: bool) -> None:
+    async def story(fleet: FakeFleet) -> None:
+        assert fleet.controller is not None
+        await lose_north(fleet)
+        fleet.clusters[SOUTH].ready_s = 80
+        deliver(fleet, API, None, 0)
+        fleet.paths.applications["shop", SOUTH] = Outcome.SERVER_ERROR
+        await fleet.until(lambda: ready(fleet, API)[1], seconds=150, step=1)
+        assert "no-target" in str(fleet.controller.status()["refusals"])
+        assert conditions(fleet)["loss"].severity is Severity.PAGE
+        if helps:
+            fleet.paths.applications.clear()
+        await fleet.clock.sleep(50)
+        assert any("rule `no-target`" in line for line in fleet.log.lines) is not helps
+
+    play(story, data_probe=DataProbe(path="/healthz"))

@@ -17,6 +17,8 @@ from failover.model.inventory import Autoscaler
 from failover.model.observation import Outcome, ProbeDefinition
 from failover.model.policy import Application, DataProbe, Mode, PlacementRule, Policy, TrafficOrder
 from failover.model.records import RecordSet, RecordType
+from tests.cli.test_status_of_faults import current
+from tests.cli.test_status_screen import screen
 from tests.controller.test_drills import end, records, say
 from tests.support.database_fleet import NORTH, SOUTH, DatabaseFleet, database_policy
 from tests.support.fake_prober import FakeProber
@@ -290,5 +292,19 @@ def test_a_tool_that_is_known_to_revert_the_count_fails_it_without_a_start() -> 
         await say(fleet, "drill-run")
         assert "argo-cd would revert" in await fleet.ends_unnoticed(DrillOutcome.FAILED)
         assert not fleet.runs()
+
+    play(story)
+
+
+def test_a_standby_that_drills_start_and_stop_is_shown_neither_as_failing_nor_as_flapping() -> None:
+    async def story(fleet: StandbyFleet) -> None:
+        for _ in range(2):
+            await fleet.begin()
+            await fleet.ends_unnoticed(DrillOutcome.PASSED)
+            await fleet.clock.sleep(20)
+        assert [one["code"] for one in current(fleet)["alerts"] if "@" in one["subject"]] == [
+            "data-plane-down"
+        ]
+        assert not [line for line in screen(current(fleet), columns=200, wide=True) if "shop@" in line]
 
     play(story)

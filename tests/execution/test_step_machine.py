@@ -190,7 +190,7 @@ def test_a_preparation_that_a_run_takes_over_does_not_read_like_a_failure() -> N
     (close,) = next_actions(told(StepDone(step=FIRST.id), taken, plan=plan), WALL).actions
     assert isinstance(close, CloseRun)
     assert close == CloseRun(state=RunState.ABORTED, sentence=close.sentence)
-    assert "no longer needed: run evacu-2 supersedes it; 1 of 2 changes" in close.sentence
+    assert "was stopped: run evacu-2 supersedes it; 1 of 2 changes" in close.sentence
     assert "aborted" not in close.sentence
     both = (StepDone(step=FIRST.id), StepDone(step=SECOND.id))
     (close,) = next_actions(told(*both, taken, plan=plan), WALL).actions

@@ -177,11 +177,13 @@ def _summary(status: Status, user: User | None, errors: QuotedErrors) -> None:
 def _notes(status: Status, conditions: Sequence[Condition], *, tasks: set[str]) -> list[str]:
     """The responses to outages, then the alerts and notes that neither a task nor the row of a lost cluster covers."""
     lost = {one["name"] for one in status["clusters"] if one["verdict"] in NOT_SERVING}
+    idle = {f"{one.application}@{one.clusters[0]}" for one in outages(status) if one.idle}
     responses = (one.sentence for one in conditions if one.shown is Shown.NOWHERE and one.doing)
     alerts = (
         one["sentence"]
         for one in status["alerts"]
         if one["code"] not in tasks
+        and not (one["code"] == "data-plane-down" and one["subject"] in idle)
         and not (kind_of(one["code"]).as_alert is None and one["subject"].rpartition("@")[2] in lost)
     )
     notes = (one.sentence for one in without_repeats(status, conditions) if one.shown is Shown.NOTE)

@@ -98,6 +98,9 @@ class AutomationLoop:
         self._return_runner.consider(self._returns)
         self._preparation_end.note_verdicts(context.judgement)
         if runner.busy:
+            for key, (case, _) in self._considered.items():
+                if context.refusals.get(key) and _application_may_serve(context, case):
+                    context.refusals[key] = ()
             return
         cases = self._finder.find(context.judgement)
         cases += standby_moves(context, self._places, tuple(cases))
@@ -301,7 +304,9 @@ class AutomationLoop:
 
     def _record_refusals(self, case: Outage, refusals: tuple[Refusal, ...]) -> None:
         """Keep the refusals for `status`, and report new ones once."""
-        if any(one.code == "still-serving" for one in refusals) and _has_ended(self.context, case):
+        if _application_may_serve(self.context, case) or (
+            any(one.code == "still-serving" for one in refusals) and _has_ended(self.context, case)
+        ):
             refusals = ()
         # One refusal may concern several runs.
         refusals = tuple(dict.fromkeys(refusals))
@@ -378,6 +383,14 @@ def _has_ended(context: Context, case: Outage) -> bool:
     )
     verdicts = map(context.judgement.of, subjects)
     return case.failing_percent == 100 and not any(one and one.kind.no_longer_serves for one in verdicts)
+
+
+def _application_may_serve(context: Context, case: Outage) -> bool:
+    """Whether one application's outage has ceased to be confirmed, which outdates its refusals."""
+    if not case.applications or case.failing_percent < 100:
+        return False
+    verdict = context.judgement.of(Subject(cluster=case.sources[0], application=case.applications[0]))
+    return verdict is None or not verdict.confirmed
 
 
 def _is_answered_by_suspension(context: Context, case: Outage, plan: Plan) -> bool:

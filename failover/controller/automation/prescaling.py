@@ -273,10 +273,12 @@ class PreScalingCleanup(AutomationJob[UnneededReplicas]):
         """Yield abort requests for unfinished pre-scaling runs with a source cluster that no longer fails."""
         for run in self.context.open_runs():
             if run.plan.prepares and run.abort is None and self._is_needless(run.plan):
-                yield (
-                    run.id,
-                    AbortRequested(actor=AUTOMATION, reason="the suspected outage was not confirmed"),
+                reason = (
+                    "the controller is warming up, and adds the rest if the outage lasts"
+                    if self.context.judgement.warm_up
+                    else "the suspected outage was not confirmed"
                 )
+                yield run.id, AbortRequested(actor=AUTOMATION, reason=reason)
 
     def _is_needless(self, plan: Plan) -> bool:
         if prescales_applications(plan):

@@ -26,6 +26,19 @@ def starting_clusters(
     return sorted((started & failing).difference(published))
 
 
+def is_idle_standby(context: Context, subject: Subject) -> bool:
+    """Whether the application has neither replicas nor clients in the cluster, and was not moved away from it."""
+    name, cluster = subject.application, subject.cluster
+    application = next((one for one in context.policy.applications if one.name == name), None)
+    return (
+        application is not None
+        and cluster not in context.services.published(application.name)
+        and (cluster, application.name) not in context.history.moves.away
+        and {context.observed.requested_replicas(cluster, ref) for ref in application.workloads_at(cluster)}
+        == {0}
+    )
+
+
 def is_first_deploy(context: Context, application: Application) -> bool:
     """Whether a deploy is starting an application that has no replica and no earlier run."""
     if not any(run.plan.run_kind is RunKind.DEPLOY for run in context.open_runs()):

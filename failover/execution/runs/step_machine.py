@@ -147,7 +147,7 @@ def _close(run: Run, *, stopping: bool) -> CloseRun | None:
 def _describe_abort(run: Run, abort: AbortRequested, done: int, planned: int) -> str:
     """Why the run has stopped, and what it has changed."""
     if run.plan.run_kind is RunKind.PREPARATION and abort.actor == AUTOMATION:
-        return f"adding replicas ahead of a failover is no longer needed: {abort.reason}; {done} of {planned} changes were done"
+        return f"adding replicas ahead of a failover was stopped: {abort.reason}; {done} of {planned} changes were done"
     by = f"{abort.actor}: {abort.reason}" if abort.reason else abort.actor
     dns = "including DNS changes" if run.dns_landed else "DNS was not changed"
     return f"aborted by {by}; {done} of {planned} changes were done and are kept, {dns}"

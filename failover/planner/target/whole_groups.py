@@ -66,10 +66,12 @@ def _complete_group(
         target, state = targets[ref], fleet.state(cluster, ref)
         if state is None:
             name = group.application.name
-            why = (
-                fleet.unread(cluster, ref)
-                or f"the workload does not exist in that cluster; `failover deploy {name}` creates it"
+            remedy = (
+                "let your delivery tool create it there first"
+                if target.workload.released is None
+                else f"`failover deploy {name}` creates it"
             )
+            why = fleet.unread(cluster, ref) or f"the workload does not exist in that cluster; {remedy}"
             sentence = f"cluster {cluster} cannot serve application {name} without workload {ref}: {why}"
             return Refusal(code="no-target", sentence=sentence, application=name)
         lacking = group.least[ref] - target.goal.get(cluster, group.least[ref])
