@@ -335,7 +335,8 @@ def survival_and_job_conditions(status: Status, found: list[OutagePlace]) -> Ite
         told = [f"{item['application']} {verb} the loss of {item['domain']}" for item in asked.get(key, ())]
         more = f"; and {len(told) - 3} more" if len(told) > 3 else ""
         if told:
-            sentence = f"{'; '.join(told[:3])}{more} (`failover survivability`)"
+            when = "As checked before the failback: " if outdated else ""
+            sentence = f"{when}{'; '.join(told[:3])}{more} (`failover survivability`)"
             yield Condition.of(
                 "promise",
                 key,

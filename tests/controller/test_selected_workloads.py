@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from failover.controller.schedule.jobs import check_survivability
 from failover.lab.fakes.cluster import InMemoryCluster
 from failover.lab.fakes.cluster_world import ClusterWorld
 from failover.lab.virtual import VirtualClock, run_virtual
@@ -402,3 +403,15 @@ def test_nobody_is_asked_to_move_an_application_while_its_new_workload_starts(he
         assert any("rule `no-target`" in line for line in fleet.log.lines) is not helps
 
     play(story, data_probe=DataProbe(path="/healthz"))
+
+
+def test_a_survivability_result_from_before_the_failback_says_so() -> None:
+    async def story(fleet: FakeFleet) -> None:
+        assert fleet.controller is not None
+        await lose_north(fleet)
+        await check_survivability(fleet.controller.context)
+        assert conditions(fleet)["promise"].sentence.startswith("shop ")
+        await fail_back(fleet)
+        assert conditions(fleet)["promise"].sentence.startswith("As checked before the failback: shop ")
+
+    play(story, survives=DomainKind.REGION)
