@@ -23,6 +23,8 @@ _SCENARIO = "lab/test_scenarios.py::test_a_scenario_ends_as_expected_and_prints_
 _CHURN = "kube/test_following.py::test_after_churn_and_every_fault_the_table_equals_a_list"
 
 LONG = (
+    "cli/test_drills.py",
+    "controller/test_archives_and_commits.py",
     "crashpoints/test_one_point_of_every_kind.py",
     "databases/test_cloudnative_pg.py",
     "databases/test_cloudnative_pg_with_witness.py",
@@ -31,6 +33,7 @@ LONG = (
     "differential/",
     "disasters/test_disasters.py::test_the_command_reports_a_story",
     "real/test_keda.py",
+    "real/test_region_loss.py::test_a_region_is_lost_and_its_replicas_and_records_move[SIGSTOP]",
     "real/test_rollouts_and_cron_jobs.py",
     "docs/",
     "docs/test_pages.py::test_what_is_looked_up[docs/development/simulation.md]",
@@ -38,6 +41,8 @@ LONG = (
     "etcd/test_pages_with_three_controllers.py",
     "etcd/test_two_teams.py",
     "federation/test_clouds.py::test_clusters_of_clouds",
+    "federation/test_jobs.py",
+    "federation/test_members.py::test_on_three_real",
     "federation/test_members.py::test_a_fleet_begins_grows_and_loses_a_member",
     "federation/test_rights.py::test_a_shipped_namespace_",
     "federation/test_second_administrator.py",
@@ -50,6 +55,7 @@ LONG = (
     *(f"{_CHURN}[{server}]" for server in ("lab", "older")),
     _SCENARIO,
     "model/test_codec.py::test_everything_survives_the_journey_through_json[Plan]",
+    "paging/test_incidents.py::test_a_region_that_flaps",
     "planner/placement/test_preferences.py",
     "planner/placement/test_properties.py::test_a_loss_in_passing",
     "planner/placement/test_properties.py::test_the_same_problem_in_another_order",
@@ -128,7 +134,6 @@ SLOWEST = (
     "cli/test_command_line.py",
     "cli/test_damaged_store.py",
     "cli/test_dns_discover.py",
-    "cli/test_drills.py",
     "cli/test_incident_report.py",
     "cli/test_simulate.py",
     "cli/test_store_backups.py",
