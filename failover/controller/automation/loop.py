@@ -69,7 +69,7 @@ class AutomationLoop:
     def __init__(self, context: Context, pace: Pace, on_opened: Callable[[], None]) -> None:
         self.context, self.reconsider_s = context, pace.reconsider_s
         self.recommendations: dict[str, Plan] = {}
-        self._considered: dict[str, tuple[object, float]] = {}
+        self._considered: dict[str, tuple[Outage, float]] = {}
         self._answered: set[str] = set()
         self._on_opened, self._dns_first_until = on_opened, -inf
         self._finder, self._runner = OutageFinder(context), JobRunner(context, on_opened)
