@@ -1,4 +1,4 @@
-"""What failover remembers about the images of one workload in one cluster: when they changed, and whether they have run."""
+"""The image history of one workload in one cluster: when its images changed, and whether they have run."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

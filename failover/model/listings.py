@@ -1,4 +1,4 @@
-"""What a cluster has in the namespaces that the policy's selectors cover. The listings are part of its inventory."""
+"""The workloads of a cluster in the namespaces that the policy's selectors cover. The listings are part of its inventory."""
 
 from dataclasses import dataclass
 from functools import cached_property

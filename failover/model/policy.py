@@ -446,7 +446,7 @@ class Application:
         return (*self.workloads, *(one.template for one in self.selectors))
 
     def entries_at(self, cluster: ClusterName | None) -> tuple[WorkloadRef, ...]:
-        """What it needs permissions for in a cluster, or in any for None. An empty name stands for every name."""
+        """The workloads that need permissions in a cluster, or in any for None. An empty name stands for every name."""
         if cluster is None:
             return tuple(one.ref for one in self.entries)
         selected = (one.template.ref for one in self.selectors if cluster in one.clusters)

@@ -1,4 +1,4 @@
-"""What `sync`, `status` and a failback do about a selected workload that appeared during a move (see `late_workloads`)."""
+"""Rules of `sync`, `status` and a failback for a selected workload that appeared during a move (see `late_workloads`)."""
 
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
