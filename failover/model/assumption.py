@@ -1,7 +1,8 @@
 """The facts that a plan assumes, such as a verdict or a replica count. `failover apply` checks each fact again."""
 
-from dataclasses import dataclass
 from enum import StrEnum
+
+from failover.model.values import value_type
 
 
 class AssumptionKind(StrEnum):
@@ -13,7 +14,7 @@ class AssumptionKind(StrEnum):
     RECORD_SET = "record-set"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Assumption:
     """One fact that a plan assumes: the subject `what` has the value `value`.
 

@@ -1,10 +1,11 @@
 """What a controller knows of its scheduled backups."""
 
-from dataclasses import dataclass
 from datetime import datetime
 
+from failover.model.values import value_type
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+
+@value_type
 class BackupState:
     """`due_at`: the schedule's first time after the last success, or after the controller first saw this `schedule`.
 

@@ -8,13 +8,13 @@ left out of the stored JSON while it has that value.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from datetime import datetime
 
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.policy import WorkloadRef
 from failover.model.replica_owner import LastWrite
+from failover.model.values import value_type
 
 WorkloadAt = tuple[ClusterName, WorkloadRef]
 UNDIVIDED = "undivided"
@@ -23,7 +23,7 @@ OUTSIDE = "outside"
 """In place of a placement's digest: the cluster has left the placement."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class BaselineReplicas:
     """The baseline replicas of one workload in one cluster, as a plan records them."""
 
@@ -46,7 +46,7 @@ class BaselineReplicas:
     """The workload did not exist there and has no baseline yet. The number with which it comes back becomes the baseline."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class FormerLimits:
     """An autoscaler's limits before runs raised them. `minimum_set`, `maximum_set`: the values that they set instead."""
 
@@ -56,7 +56,7 @@ class FormerLimits:
     maximum_set: int | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class BaselineRecord:
     """The latest baseline of one workload in one cluster (`resting`), and the counts that failover has written there.
 
@@ -106,7 +106,7 @@ class BaselineRecord:
 BaselineRecordMap = Mapping[WorkloadRef, Mapping[ClusterName, BaselineRecord]]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SpareReplicas:
     """Replicas that failover added to a cluster and that no move still needs. `before`, `after`: the counts without and with them."""
 

@@ -14,12 +14,13 @@ from failover.model.codec import later
 from failover.model.fence_copies import decoded_copy
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.policy import WorkloadRef
+from failover.model.values import value_type
 
 COPY_BYTES_MAX = 128 * 1024
 """The size limit for the workloads of one copy. Kubernetes allows 1 MiB, but every inventory reads this ConfigMap for its epoch."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ClusterBaseline:
     """The baseline (`replicas`) of one workload in one cluster, and the count that failover left there (`set_to`).
 
@@ -53,7 +54,7 @@ class WorkloadBaselines:
     clusters: Mapping[ClusterName, ClusterBaseline]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class BaselineCopy:
     """The backup in one cluster. It lists the workloads that were not at their baseline at `written_at`.
 

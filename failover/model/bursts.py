@@ -4,9 +4,9 @@ The leader lists the probes to repeat. Each vantage sends them in rounds, and re
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
 
 from failover.model.observation import ProbeDefinition, ProbeResult, Signal
+from failover.model.values import replace, value_type
 
 ROUND_S, ROUND_PROBES = 2.0, 6
 TARGETS_MAX = 16
@@ -14,7 +14,7 @@ TARGETS_MAX = 16
 ProbeKey = tuple[str, str, str]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class BurstOrder:
     """`targets`: the `key` of each probe to repeat. Answers that take longer than `slow_ms` get a sum of their own."""
 

@@ -5,7 +5,6 @@ the outcome after a crash. A change's `target` is the cluster or zone that recei
 default x, which is left out of the journal while it has that value.
 """
 
-from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 from functools import cached_property
@@ -18,6 +17,7 @@ from failover.model.objects import ObjectAction, ObjectRef
 from failover.model.policy import WorkloadRef
 from failover.model.records import ZoneChange
 from failover.model.steps import ScaleField
+from failover.model.values import value_type
 
 
 class EffectResult(StrEnum):
@@ -44,7 +44,7 @@ class EffectResult(StrEnum):
 _LANDED = (EffectResult.APPLIED, EffectResult.UNCHANGED)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ScaleChange:
     """Set a replica count to an absolute value, provided that the object still has the `resource_version` read just before the
     intent.
@@ -68,7 +68,7 @@ class ScaleChange:
         return self.cluster
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RecordsChange:
     """One atomic zone change."""
 
@@ -80,7 +80,7 @@ class RecordsChange:
         return self.change.zone
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RaiseFence:
     """Raise the leader's number (`epoch`) in a cluster's fence ConfigMap, to lock out former leaders. The number is never lowered."""
 
@@ -94,7 +94,7 @@ class RaiseFence:
         return self.cluster
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ObjectChange:
     """Create or update one object, unless `action` says otherwise. `digest` identifies the body, which is never journaled because
     it may be a Secret's.
@@ -132,7 +132,7 @@ class ObjectChange:
         return self.cluster
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DatabaseChange:
     """One change of a database member's role, as in `DatabaseStep`.
 
@@ -157,7 +157,7 @@ class DatabaseChange:
         return self.cluster
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RestartChange:
     """Write a mark into a workload's template, so that its pods are replaced."""
 
@@ -173,7 +173,7 @@ class RestartChange:
         return self.cluster
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CronJobChange:
     """Set `spec.suspend` of a CronJob. `last_schedule`: becomes its `status.lastScheduleTime` first."""
 
@@ -195,7 +195,7 @@ Change: TypeAlias = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Intent:
     """The journal record that must be stored before a change is sent (invariant I16).
 

@@ -6,10 +6,10 @@ without a probe in the application's policy.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from enum import StrEnum
 
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.values import value_type
 
 BY_HTTPS = "; by HTTPS, "
 """In the detail of a check by plain HTTP: what follows says why HTTPS was not used."""
@@ -84,7 +84,7 @@ class FindingSource(StrEnum):
     TRAFFIC = "traffic"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CheckFinding:
     """The state of one application in one cluster according to its checks, with the reason.
 
@@ -117,7 +117,7 @@ class CheckFinding:
     """When a request last passed. Of several checks, the earliest such time."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CheckScope:
     """Where to check an application. `serving`: the clusters that should serve it now. `unchecked`: why it is not checked, or ""."""
 

@@ -9,11 +9,15 @@ import hashlib
 import json
 import types
 from collections.abc import Callable, Mapping
-from dataclasses import MISSING, field, fields, is_dataclass, replace
+from dataclasses import MISSING, field, fields, is_dataclass
 from datetime import UTC, datetime, timedelta
 from enum import Enum
 from functools import cache
 from typing import Any, TypeVar, Union, cast, get_args, get_origin, get_type_hints
+
+from msgspec import Struct, structs
+
+from failover.model.values import replace
 
 T = TypeVar("T")
 SCALARS = frozenset((str, int, float, bool))
@@ -44,10 +48,15 @@ def to_plain(value: Any) -> Any:
     if value is None or type(value) in SCALARS:
         return value
     if isinstance(value, datetime):
-        return value.astimezone(UTC).isoformat().replace("+00:00", "Z")
-    if isinstance(value, tuple | list):
-        return [to_plain(item) for item in value]
-    if isinstance(value, int | float):
+        return _timestamp(value)
+    if isinstance(value, (tuple, list)):
+        return [item if type(item) in SCALARS else to_plain(item) for item in value]
+    cls: type = type(value)
+    if _shape(cls) is not None:
+        return {
+            name: item if type(item) in SCALARS else to_plain(item) for name, item in one_level(value).items()
+        }
+    if isinstance(value, (int, float)):
         return value
     if isinstance(value, Enum):
         return value.value
@@ -55,8 +64,6 @@ def to_plain(value: Any) -> Any:
         return str(value)
     if isinstance(value, timedelta):
         return value.total_seconds()
-    if is_dataclass(value) and not isinstance(value, type):
-        return {name: to_plain(item) for name, item in one_level(value).items()}
     if isinstance(value, Mapping):
         return {
             str(key): to_plain(item) for key, item in sorted(value.items(), key=lambda pair: str(pair[0]))
@@ -64,6 +71,10 @@ def to_plain(value: Any) -> Any:
     if isinstance(value, frozenset | set):
         return [to_plain(item) for item in sorted(value)]
     raise TypeError(f"cannot encode a value of type {type(value).__name__} as JSON")
+
+
+def _timestamp(moment: datetime) -> str:
+    return moment.astimezone(UTC).isoformat().replace("+00:00", "Z")
 
 
 def canonical_json(value: Any, level: Callable[[Any], Any] | None = None) -> str:
@@ -101,13 +112,19 @@ def one_level(value: Any) -> Any:
     cls: type = type(value)
     if (shape := _shape(cls)) is not None:
         names, defaults, kind = shape
-        plain = {name: getattr(value, name) for name in names}
+        plain = (
+            structs.asdict(value)
+            if isinstance(value, Struct)
+            else {name: getattr(value, name) for name in names}
+        )
         for name, default in defaults.items():
             if plain[name] == default:
                 del plain[name]
         if kind:
             plain["kind"] = kind
         return plain
+    if cls is datetime:
+        return _timestamp(value)
     if isinstance(value, Mapping):
         return dict(value)
     if isinstance(value, frozenset | set):
@@ -179,11 +196,16 @@ def _without_unknown_fields(target: Any, data: Any) -> Any:
     return data
 
 
+def _without_new_type(target: Any) -> Any:
+    while hasattr(target, "__supertype__"):
+        target = target.__supertype__
+    return target
+
+
 @cache
 def _fast_decoder(target: Any) -> Callable[[Any], Any]:
     """A decoder for data that fits. For other data it raises, and `_decode` finds the path of the fault."""
-    while hasattr(target, "__supertype__"):
-        target = target.__supertype__
+    target = _without_new_type(target)
     origin, arguments = get_origin(target), get_args(target)
     if target in SCALARS:
         return lambda data: data if type(data) is target else _decode(target, data, "")
@@ -199,6 +221,8 @@ def _fast_decoder(target: Any) -> Callable[[Any], Any]:
         return _fast_dataclass_decoder(target)
     if isinstance(target, type) and issubclass(target, Enum):
         return {one.value: one for one in target}.__getitem__
+    if target in (datetime, timedelta):
+        return lambda data: _decode_plain_type(target, data, "")
     return lambda data: _decode(target, data, "")
 
 
@@ -212,13 +236,20 @@ def _fast_union_decoder(options: tuple[Any, ...]) -> Callable[[Any], Any]:
 
 
 def _fast_dataclass_decoder(target: type) -> Callable[[Any], Any]:
-    parts: dict[str, Callable[[Any], Any]] = {}  # filled at the first use: a type may contain itself
+    # By the key in the data: the field's name, which as an interned string is the faster keyword, its type and its decoder.
+    parts: dict[str, tuple[str, Any, Callable[[Any], Any]]] = {}
     tag = "kind" if (shape := _shape(target)) and shape[2] else None
 
     def decode(data: Any) -> Any:
-        if not parts:
-            parts.update({one.name: _fast_decoder(_hints(target)[one.name]) for one in fields(target)})
-        return target(**{name: parts[name](item) for name, item in data.items() if name != tag})
+        if not parts:  # filled at the first use: a type may contain itself
+            hints = {one.name: _without_new_type(_hints(target)[one.name]) for one in fields(target)}
+            parts.update({name: (name, hint, _fast_decoder(hint)) for name, hint in hints.items()})
+        given = {}
+        for key, item in data.items():
+            if key != tag:
+                name, hint, decoder = parts[key]
+                given[name] = item if type(item) is hint and hint in SCALARS else decoder(item)
+        return target(**given)
 
     return decode
 
@@ -229,8 +260,7 @@ def _hints(cls: type) -> dict[str, Any]:
 
 
 def _decode(target: Any, data: Any, path: str) -> Any:
-    while hasattr(target, "__supertype__"):  # NewType
-        target = target.__supertype__
+    target = _without_new_type(target)
     if (type(data) is target and target in SCALARS) or target is Any or target is object:
         return data
     origin = get_origin(target)

@@ -6,13 +6,13 @@ failover suspends the job there and resumes it in `west`. In this module, "due" 
 KEDA's ScaledJobs and ScaledObjects use the same types. For them, suspended means paused.
 """
 
-from dataclasses import dataclass
 from datetime import datetime
 from typing import ClassVar
 
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.objects import ObjectRef
 from failover.model.phase import Phase
+from failover.model.values import value_type
 
 DUE_ONCE = "failover/due-once"
 """Annotation of a CronJob whose `spec.suspend` failover sets when the application moves."""
@@ -20,7 +20,7 @@ PAUSES_IN_STANDBY = "failover/pauses-in-standby"
 """Annotation of a ScaledJob or a ScaledObject that runs only in the clusters that serve its application."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CronJobState:
     """One CronJob in one cluster. `marked`: it has one of the annotations above. `by_others`: somebody else has set its `suspend`.
 
@@ -47,7 +47,7 @@ def state_word(ref: ObjectRef, *, suspended: bool) -> str:
     return (("due", "suspended"), ("active", "paused"))[ref.is_keda_object][suspended]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CronJobStep:
     """Suspend or resume a CronJob in `cluster`, after the steps in `needs`.
 
@@ -68,7 +68,7 @@ class CronJobStep:
     reason: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WaitCronJobStep:
     """Wait until a suspended CronJob starts no more Jobs. With `concurrencyPolicy: Forbid`, also wait until its Job has ended."""
 

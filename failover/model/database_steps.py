@@ -4,7 +4,6 @@ A member is the database's instances in one cluster. A deposed member is a forme
 To fence a writer is to stop it from accepting writes. Each step starts after the steps in its `needs`.
 """
 
-from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 from typing import ClassVar
@@ -12,6 +11,7 @@ from typing import ClassVar
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, StepId
 from failover.model.phase import Phase
 from failover.model.policy import WorkloadRef
+from failover.model.values import value_type
 
 
 class DatabaseAction(StrEnum):
@@ -56,7 +56,7 @@ class AwaitedMemberState(StrEnum):
     """A writer with synchronous replication has the instances that its commits wait for."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DatabaseStep:
     """Change the role of the database member at `cluster`.
 
@@ -78,7 +78,7 @@ class DatabaseStep:
     reason: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WaitDatabaseStep:
     """Wait until the database member at `cluster` reports the state `until`."""
 
@@ -94,7 +94,7 @@ class WaitDatabaseStep:
     reason: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RestartStep:
     """Replace a workload's pods by writing `mark` into its pod template. Writing the same mark again restarts nothing."""
 
@@ -109,7 +109,7 @@ class RestartStep:
     reason: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WaitServedStep:
     """Wait until the `restarted` workloads have all their new pods, and the probe of the application `served` passes at `cluster`."""
 
@@ -125,7 +125,7 @@ class WaitServedStep:
     reason: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DatabaseMove:
     """A plan's summary of moving one database's writer from the cluster `source` to `target`.
 

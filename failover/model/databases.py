@@ -4,7 +4,6 @@ For example, the database `orders` has one member in `east`, which is the writer
 Fencing stops the old writer before another member is promoted; an `unfenced` promotion goes ahead without that.
 """
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from failover.model.addresses import is_address
@@ -12,6 +11,7 @@ from failover.model.codec import later
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, ZoneName
 from failover.model.records import RecordSet, RecordType
+from failover.model.values import value_type
 from failover.model.zones import DNSName
 
 MAX_LAG_S = 30.0
@@ -42,7 +42,7 @@ class Promote(StrEnum):
     UNFENCED = "unfenced"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DatabaseMember:
     """The instances of a database in one cluster, identified by that cluster. Together they are either the writer or a standby
     database.
@@ -66,7 +66,7 @@ class DatabaseMember:
     """Clients resolve `host` in a DNS that the controllers cannot query."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WriterName:
     """A CNAME that leads to the writer's `host`."""
 
@@ -85,7 +85,7 @@ class WriterName:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Database:
     """A replicated database whose writer failover can move between its `members`, which are listed in order of preference.
 
@@ -134,7 +134,7 @@ class Database:
         return self.driver is Driver.CLOUDNATIVE_PG
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DatabaseUse:
     """An application's dependency on a database.
 

@@ -6,13 +6,14 @@ PersistentVolumeClaim.
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from datetime import datetime
 
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import ObjectRef, OwnedObject
 from failover.model.plan import RunKind
+from failover.model.values import value_type
 
 CLAIM = "PersistentVolumeClaim"
 ORDER_MAY_BE_STORED = (
@@ -20,7 +21,7 @@ ORDER_MAY_BE_STORED = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Deletion:
     """A person's request to delete objects. The request stays in force until a deploy cancels it.
 

@@ -1,7 +1,8 @@
 """Describes delivery tools, such as Argo CD and Flux, that also set replica counts and would undo the scaling of a failover."""
 
-from dataclasses import dataclass
 from enum import StrEnum
+
+from failover.model.values import value_type
 
 REPLICAS_IGNORED = "failover/replicas-ignored"
 """Annotation by which a team says, with "true", that its delivery tool leaves the replicas of this object alone."""
@@ -26,7 +27,7 @@ class Certainty(StrEnum):
     """failover has since written the replica count, which hides the field's previous manager."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Delivery:
     """The tool that would revert a replica count. `source`: the name of its Application, Kustomization or release; "" if unknown."""
 

@@ -6,10 +6,11 @@ later batches remove that of `east`. `able` holds the DNS provider's limits, `ap
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from failover.model.members import Weight
 from failover.model.records import RecordChange, RecordSet, RecordType, ZoneCapabilities
+from failover.model.values import replace
 
 Changes = tuple[RecordChange, ...]
 

@@ -7,7 +7,6 @@ The property `kept` tells whether an objective was met; the field `kept` counts 
 declares a field with the default x, which is left out of the journal while it has that value.
 """
 
-from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 from typing import ClassVar, TypeAlias
@@ -15,6 +14,7 @@ from typing import ClassVar, TypeAlias
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, RunId
 from failover.model.kept_connections import KeptRequests
+from failover.model.values import value_type
 
 DRILL_PREFIX = "drill/"
 """This prefix plus a drill's id is the actor of the drill's runs."""
@@ -49,7 +49,7 @@ class DrillOutcome(StrEnum):
         return self not in (DrillOutcome.REFUSED, DrillOutcome.MISSED)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Drill:
     """A drill as defined in the policy.
 
@@ -69,7 +69,7 @@ class Drill:
     stop_at: float = STOP_AT
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Recovery:
     """How long it took until requests to the application's DNS name succeeded in another cluster.
 
@@ -94,7 +94,7 @@ class Recovery:
         return None if self.rto_s is None or self.total_s is None else self.total_s <= self.rto_s
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Lag:
     """The replication lag of a standby database before it became the writer. `seconds`: None if unknown."""
 
@@ -107,7 +107,7 @@ class Lag:
         return None if self.rpo_s is None or self.seconds is None else self.seconds <= self.rpo_s
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Requests:
     """Counts of requests to DNS names. `excused`: failed during an announced database switchover. `unknown`: a vantage could not
     send them.
@@ -124,7 +124,7 @@ class Requests:
         return self.succeeded + self.failed + self.excused
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Span:
     """One phase, in seconds from the drill's beginning."""
 
@@ -133,7 +133,7 @@ class Span:
     end_s: float
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class UnprovenApplication:
     """An application that takes part in a drill, although no request can show that it serves its clients."""
 
@@ -141,7 +141,7 @@ class UnprovenApplication:
     reason: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DrilledStandby:
     """One application in one standby cluster. `faults` fail the drill. `gaps` say what the drill cannot show. `ran`: the started
     workloads were ready, and the application's check did not fail.
@@ -158,7 +158,7 @@ class DrilledStandby:
         return f"{self.application} in {self.cluster}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DrillBegan:
     """A drill has begun. A refused or missed drill ends in the same batch of journal entries.
 
@@ -184,7 +184,7 @@ class DrillBegan:
         return all(one.application != application for one in self.not_proven)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DrillMeasured:
     """Clients have left the drilled domain. `requests`: the counts so far. `kept`: the counts on keep-alive connections, if any
     request failed there.
@@ -199,7 +199,7 @@ class DrillMeasured:
     """The only result of a drill with `how: standby`, which moves no clients."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DrillTurned:
     """The drill can no longer pass, and fails back immediately."""
 
@@ -209,7 +209,7 @@ class DrillTurned:
     reason: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DrillEnded:
     """A drill has ended. `sentence`: the reason for the outcome, without the outcome itself. `home`: everything has failed back."""
 
@@ -226,7 +226,7 @@ class DrillEnded:
     """None if no vantage reported a keep-alive connection."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class IncidentMeasured:
     """What clients saw of a real loss, counted from its first failure at `began_at`."""
 

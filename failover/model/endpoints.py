@@ -4,12 +4,12 @@ A cluster may have no endpoint yet. Clients cannot reach such a cluster, and its
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 
 from failover.model.dns_names import canonical_value
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.policy import Application, ClusterEntry, Fleet
 from failover.model.records import RecordType
+from failover.model.values import replace
 from failover.model.zones import DNSName, NameEndpoint
 
 ENDPOINT_PREFIX = "endpoint/"

@@ -1,8 +1,9 @@
 """Decides when an expiring certificate or credential causes a warning, and when a page."""
 
-from dataclasses import dataclass
 from datetime import date, timedelta
 from enum import IntEnum
+
+from failover.model.values import value_type
 
 WARNS_BEFORE, PAGES_BEFORE = timedelta(days=60), timedelta(days=14)
 WARNS_IN_LAST, PAGES_IN_LAST = 1 / 4, 1 / 10
@@ -11,7 +12,7 @@ OVERDUE_BEFORE, OVERDUE_IN_LAST = timedelta(days=14), 1 / 6
 """For applications' certificates, which other tools renew: usually 30 days before the end, or with a third of the lifetime left."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Validity:
     """When a certificate is valid, in seconds since the epoch."""
 

@@ -5,9 +5,9 @@ change a DNS zone can then step down for a standby controller that can.
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from failover.model.codec import later
+from failover.model.values import value_type
 
 ZONE, CLUSTER, NOTIFIER, CERTIFICATE = "zone", "cluster", "notifier", "certificate"
 DATABASE = "database"
@@ -18,7 +18,7 @@ UsedTarget = tuple[str, str]
 """Something that a controller uses, as (kind, name), for example ("cluster", "east")."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class UnusableTarget:
     """One thing that a controller cannot use. `kind` is a string, so that a later release can add kinds.
 
@@ -39,7 +39,7 @@ class UnusableTarget:
         return (self.kind, self.name)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class LiveControllerState:
     """What is known about one running controller.
 

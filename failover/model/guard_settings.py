@@ -1,9 +1,9 @@
 """Limits of the safety rules, as the policy's Guards document sets them."""
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from failover.model.codec import later
+from failover.model.values import value_type
 
 
 class AddReplicas(StrEnum):
@@ -13,7 +13,7 @@ class AddReplicas(StrEnum):
     ON_VERDICT = "on-verdict"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class GuardSettings:
     """The configurable limits on how much failover may change, and how fast (invariants I6, I8, I12).
 

@@ -4,11 +4,11 @@ A hold names one workload or autoscaler as kubectl would, for example `deploymen
 of the object keeps the live one.
 """
 
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from failover.model.autoscaler_names import SCALED_OBJECT
+from failover.model.values import value_type
 
 if TYPE_CHECKING:  # `status` reads holds, and starts faster without the policy's types
     from failover.model.policy import WorkloadRef
@@ -29,7 +29,7 @@ class HoldAbility(StrEnum):
     """The admission policy acts on an outdated list of holds (Kubernetes issue 130887)."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReplicaHolds:
     """The holds of one cluster. `resources`: those that its admission policy covers, such as `deployments.apps`."""
 

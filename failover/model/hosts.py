@@ -1,7 +1,8 @@
 """Whether the host name of a database member exists in DNS."""
 
-from dataclasses import dataclass
 from enum import StrEnum
+
+from failover.model.values import value_type
 
 HOST_MISSING = "host-missing"
 """The code of the rule that keeps the writer from moving to such a member, and of the warning about that member."""
@@ -18,7 +19,7 @@ class Existence(StrEnum):
     UNKNOWN = "unknown"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class HostAnswer:
     """The result of one lookup. `error`: why it failed."""
 
@@ -26,7 +27,7 @@ class HostAnswer:
     error: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class HostState:
     """One controller's lookups of a host name. `answer` is from `asked_mono`, and its `existence` has held since `since_mono`."""
 

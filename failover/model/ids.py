@@ -1,8 +1,9 @@
 """Names and ids as separate types, so that a type checker tells a cluster's name from a region's."""
 
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import NewType
+
+from failover.model.values import ordered_value_type, value_type
 
 ProviderName = NewType("ProviderName", str)
 RegionName = NewType("RegionName", str)
@@ -35,7 +36,7 @@ class DomainKind(StrEnum):
     DATABASE = "database"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, order=True)
+@ordered_value_type
 class Domain:
     """One node of the failure-domain tree. Written `eu-west`, or `region/eu-west` where a name is ambiguous."""
 
@@ -46,7 +47,7 @@ class Domain:
         return f"{self.kind}/{self.name}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Subject:
     """Subject of a verdict: a cluster, or one application at one cluster."""
 

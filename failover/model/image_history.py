@@ -1,7 +1,6 @@
 """The image history of one workload in one cluster: when its images changed, and whether they have run."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from failover.model.codec import later
@@ -9,13 +8,14 @@ from failover.model.ids import ClusterName
 from failover.model.images import Images
 from failover.model.inventory import WorkloadState
 from failover.model.policy import WorkloadRef
+from failover.model.values import replace, value_type
 
 RELEASE_TAKES = timedelta(minutes=30)
 """Clusters may differ this long: three times Flux's usual interval, or Kubernetes' default progress deadline."""
 EARLIER_MAX = 10
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ImageHistory:
     """The pod template got `images` no later than `since`."""
 

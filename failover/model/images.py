@@ -4,8 +4,9 @@ Regions often pull one release from different registries or mirrors, so the host
 """
 
 import re
-from dataclasses import dataclass
 from functools import lru_cache
+
+from failover.model.values import value_type
 
 Images = tuple[tuple[str, str], ...]
 """The name and image of each container of a pod template, including init containers. Empty if unknown."""
@@ -13,7 +14,7 @@ Images = tuple[tuple[str, str], ...]
 DIGEST_SHOWN = len("sha256:") + 12
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ContainerImage:
     """`registry/path/name:tag@digest`. A part that the reference omits is ""."""
 

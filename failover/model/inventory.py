@@ -6,7 +6,7 @@ which is left out of the JSON while it has that value.
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 from functools import cached_property
@@ -23,6 +23,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.resources import NOTHING, ONE_POD, Resources, first_fit, minus, replicas_that_fit, total
 from failover.model.scheduling import ANYWHERE, Scheduling
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 
 __all__ = [
     "Autoscaler",
@@ -38,7 +39,7 @@ __all__ = [
 ]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Autoscaler:
     """The HorizontalPodAutoscaler or ScaledObject that controls a workload. Plans change its minimum instead of the replica count.
 
@@ -73,7 +74,7 @@ class WaitCause(StrEnum):
     """Nothing is wrong yet: it pulls its image or starts."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WaitingReplicas:
     """Replicas of one workload in one cluster that are not ready, for the same reason and since the same moment.
 
@@ -95,7 +96,7 @@ PROGRESS_DEADLINE_S = 600.0
 """Kubernetes' own default of `progressDeadlineSeconds`."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WorkloadState:
     """One workload in one cluster. If `exists` is False, all counts are 0.
 
@@ -233,7 +234,7 @@ class WorkloadState:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class NodeState:
     """Free resources of one ready, schedulable node: allocatable less its pods' requests, never below 0.
 
@@ -382,7 +383,7 @@ def _subtract_requests(nodes: list[NodeState], state: WorkloadState, replicas: i
         nodes[open_to[at]] = replace(node, free=minus(node.free, state.requests, number))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Demand:
     """Replicas that clients need of one workload, fleet-wide: highest ready count of 24 h, at most the replicas wanted."""
 

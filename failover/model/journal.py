@@ -24,6 +24,7 @@ from failover.model.reasons import Refusal
 from failover.model.records import FenceRecord, ServerAnswer, Verification
 from failover.model.replication import Handover
 from failover.model.steps import Phase
+from failover.model.values import value_type
 
 
 class RunState(StrEnum):
@@ -49,7 +50,7 @@ _FINAL = (RunState.DONE, RunState.ABORTED, RunState.FAILED, RunState.REFUSED, Ru
 # -- events of a run ---------------------------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RunOpened:
     """A plan became a run, started by `actor`: `automation` or a person's name. Unless `approved`, the run awaits approval.
 
@@ -67,7 +68,7 @@ class RunOpened:
     citations: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RunApproved:
     """A person approved the waiting run."""
 
@@ -76,7 +77,7 @@ class RunApproved:
     reason: str = later("")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RunWidened:
     """The run continues with a new plan, because more clusters of the same region were added or steering became an evacuation."""
 
@@ -85,7 +86,7 @@ class RunWidened:
     reason: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class IntentRecorded:
     """An intended change, journaled before any of it is sent."""
 
@@ -93,7 +94,7 @@ class IntentRecorded:
     intent: Intent
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class EffectRecorded:
     """The audit record of a change: the result of an intent (I30). `not_before`: earliest retry (wall time).
 
@@ -112,7 +113,7 @@ class EffectRecorded:
     object_version: str = later("")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StepDone:
     """A step's change was read back as intended, or its wait is over.
 
@@ -128,7 +129,7 @@ class StepDone:
     """What a demoted database primary hands to its successor. It is journaled because the demoted member may forget it."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ResolversAsked:
     """Answers of the policy's resolvers after the old TTL of a change. May follow the end of the run."""
 
@@ -137,7 +138,7 @@ class ResolversAsked:
     answers: tuple[ServerAnswer, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StepFailed:
     """A step cannot be done. The run continues with steps that do not need it, and ends partial."""
 
@@ -146,7 +147,7 @@ class StepFailed:
     refusal: Refusal
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RunHalted:
     """The run stops at a safe point until it is resumed or aborted.
 
@@ -157,7 +158,7 @@ class RunHalted:
     refusal: Refusal
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RunResumed:
     """The run goes on."""
 
@@ -165,7 +166,7 @@ class RunResumed:
     actor: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class AbortRequested:
     """Stop for good: a person asked, the source recovered before the first DNS change, or another run supersedes it. Added
     replicas stay.
@@ -181,7 +182,7 @@ class AbortRequested:
     lost: tuple[ClusterName, ...] = later(())
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RunClosed:
     """The run is over."""
 
@@ -209,7 +210,7 @@ RunEvent: TypeAlias = (
 # -- other entries of the same chain --------------------------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PersonSaid:
     """An operator's command to the controller: pause, resume, ack, cordon, uncordon, approve or take-over."""
 
@@ -220,7 +221,7 @@ class PersonSaid:
     reason: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class LeaderChanged:
     """The controller `holder` became the leader with a new epoch.
 
@@ -235,7 +236,7 @@ class LeaderChanged:
     origin: datetime | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PolicyLoaded:
     """Another policy generation came into force."""
 
@@ -244,7 +245,7 @@ class PolicyLoaded:
     previous: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class JobFinished:
     """A scheduled job ended. `result`: done, failed, missed, refused; the last three are shown as unknown."""
 
@@ -254,7 +255,7 @@ class JobFinished:
     sentence: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ClockJumped:
     """The wall clock jumped by that many seconds. Earlier times of a run are shifted with it, so that no wait or
     deadline changes its length. `boot_id`, `origin`: as in LeaderChanged, after the jump.
@@ -266,7 +267,7 @@ class ClockJumped:
     origin: datetime | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RequestAnswered:
     """The receipt of a remote command, written with its change. `digest`: of the request. `answer`: JSON."""
 
@@ -288,7 +289,7 @@ class MemberRejoined:
     sentence: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class BaselinesRecovered:
     """After a restore of the journal, the normal (baseline) replica counts were recovered from the backup in `cluster`.
 
@@ -318,7 +319,7 @@ Entry: TypeAlias = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class JournalEntry:
     """One stored entry. `sequence` counts from 1 without gaps. `run` is "" for an entry outside any run.
 
@@ -373,7 +374,7 @@ class StepProgress:
     """In some attempt, another client changed the object between failover's read and its write."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PhaseTime:
     """When a phase was reached."""
 
@@ -381,7 +382,7 @@ class PhaseTime:
     at: datetime
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Run:
     """The execution of one plan, which `execution.fold` computes from the run's journal entries.
 

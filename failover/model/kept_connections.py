@@ -4,12 +4,11 @@ A client that stays connected to `east` does not notice when DNS moves to `west`
 controller instructs the vantages (a `KeptOrder`) to connect before the drill changes DNS, and to keep using those connections.
 """
 
-from dataclasses import dataclass
-
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class KeptTarget:
     """One connection for a DNS name. `hosts`: the addresses or host names at which its clients reach the drilled cluster."""
 
@@ -23,7 +22,7 @@ class KeptTarget:
         return self.application, self.name, self.cluster
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class KeptOrder:
     """The connections that every vantage keeps for one drill. Every controller derives the same `id` for that drill.
 
@@ -40,7 +39,7 @@ class KeptOrder:
         return f"{self.id}, {'open' if self.may_open else 'keep'}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class KeptCount:
     """One vantage's request counts on one connection. `id` is that of the `KeptOrder`.
 
@@ -52,7 +51,7 @@ class KeptCount:
     failed: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class KeptRequests:
     """A drill's requests on kept connections, from all vantages. They count towards neither `stopAt` nor `rto`.
 

@@ -1,10 +1,11 @@
 """Kubernetes label selectors. An object matches if its labels meet every requirement."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class LabelRequirement:
     """The label `key` has one of `values`, or any value if there are none. `negated`: the opposite."""
 

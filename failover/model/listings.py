@@ -3,11 +3,13 @@
 from dataclasses import dataclass
 from functools import cached_property
 
+from failover.model.values import value_type
+
 LISTED_MAX = 500
 """Workloads of one kind in one namespace. A longer list counts as unreadable, so that no namespace can exhaust the controller."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ListedWorkload:
     name: str
     labels: tuple[tuple[str, str], ...] = ()

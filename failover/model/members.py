@@ -4,11 +4,11 @@ Another tool, such as Terraform, owns one weighted, latency or failover record f
 records off and on. For example, the weight of `east` goes from 30 to 0 during an outage, and the failback restores 30.
 """
 
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import TypeAlias
 
 from failover.model.codec import later
+from failover.model.values import value_type
 
 Weight: TypeAlias = int | float
 """A float where the provider takes fractions."""
@@ -24,7 +24,7 @@ class Routing(StrEnum):
     """At a global load balancer or routing control: each pool or endpoint either has the weight that its owner set, or is off."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class MemberRecord:
     """One routing record as its owner wrote it, so `weight` and `check` are the baseline values.
 
@@ -44,7 +44,7 @@ class MemberRecord:
     deleted_check: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Member:
     """The routing records (A and AAAA, or a CNAME) that point to one destination.
 
@@ -60,7 +60,7 @@ class Member:
     """At a global load balancer or routing control: only the enabled members with the lowest rank get clients."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class BaselineWeight:
     """The baseline weight of a value, which the zone stores while failover has set another weight.
 
@@ -72,7 +72,7 @@ class BaselineWeight:
     overwritten: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Fallback:
     """A routing record that should get no clients, but that `server` still returns.
 

@@ -1,11 +1,10 @@
 """The result of a vantage's request to an application's DNS name. Samples are used for measurement, and never count as votes."""
 
-from dataclasses import dataclass
-
 from failover.model.ids import ApplicationName, ClusterName, VantageName
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class NameSample:
     """One request. `succeeded`: None if the vantage could not send it, for example because its resolver is silent; False if the
     DNS name has no address.

@@ -5,6 +5,7 @@ from datetime import datetime
 from enum import StrEnum
 
 from failover.model.codec import later
+from failover.model.values import value_type
 
 
 class NotifierType(StrEnum):
@@ -17,7 +18,7 @@ class NotifierType(StrEnum):
     APPRISE = "apprise"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Notifier:
     """One receiver of notifications. `severities`, `applications`: filters. Empty `applications` means all, including conditions
     that name none.
@@ -54,7 +55,7 @@ class MessageEvent(StrEnum):
     HEARTBEAT = "heartbeat"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Message:
     """One notification. All messages about one alert have the same `key` and `began`.
 

@@ -1,9 +1,9 @@
 """The limits of errors and latency within which a cluster's endpoint for clients (its data plane) counts as healthy."""
 
-from dataclasses import dataclass
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Objective:
     """Within `window_s` seconds, up to `errors_percent` of the probes may fail or take longer than `latency_ms`.
 

@@ -4,7 +4,7 @@ A cluster's ledger lists the objects that failover manages there. `later(x)` is 
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import StrEnum
 
 from failover.model.codec import later
@@ -12,6 +12,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import WorkloadRef
 from failover.model.resources import ONE_POD, Resources
 from failover.model.scheduling import ANYWHERE, Scheduling
+from failover.model.values import value_type
 from failover.model.workload_kinds import DEFAULT_KINDS, WorkloadKind
 
 WORKLOAD_KINDS = ("Deployment", "StatefulSet", "ReplicaSet")
@@ -53,7 +54,7 @@ _ROLLING_KINDS = (*WORKLOAD_KINDS, "DaemonSet", "ReplicationController", "Pod", 
 _WAITING_KINDS = ("Job", "PersistentVolumeClaim", "Service", "ResourceQuota", "APIService")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ObjectRef:
     """One object in a cluster. `group` "" for the core API; `namespace` "" for objects of the whole cluster."""
 
@@ -162,7 +163,7 @@ class JobScope(StrEnum):
     ONCE = "once"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Hook:
     """When Helm would apply an object. `before`: ahead of the other objects, else after them.
 
@@ -186,7 +187,7 @@ class WebhookRole(StrEnum):
     """A Job that writes the certificate into the registration."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Traits:
     """Facts about one object that planning needs, read from the manifests.
 
@@ -223,7 +224,7 @@ over.
 """
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Manifest:
     """One object from an application's manifest files, without `status` and without the replicas of a workload.
 
@@ -251,7 +252,7 @@ class Manifest:
         return dict(self.varied).get(cluster, self.body)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Manifests:
     """All objects of one application, in the order of creation, and the clusters that hold them."""
 
@@ -260,7 +261,7 @@ class Manifests:
     clusters: tuple[ClusterName, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WantedObject:
     """An object that one cluster should have. `digest` identifies its body. `replicas`, `requests`: as in `Manifest`."""
 
@@ -280,7 +281,7 @@ class WantedObject:
         return self.traits.job is JobScope.ONCE or (hook is not None and not hook.install)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Release:
     """One version of an application: each cluster's objects, in creation order. Equal objects give an equal `version`."""
 
@@ -323,7 +324,7 @@ class Progress(StrEnum):
     """The object's readiness could not be determined, or the object was deleted before its outcome was seen."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Readiness:
     """An object's progress, and the cause as its Kubernetes controller reports it.
 
@@ -345,7 +346,7 @@ class Readiness:
         return self.progress not in (Progress.READY, Progress.APPLIED, Progress.WAITING)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class FieldConflict:
     """A field that another manager owns and that the manifest would change."""
 
@@ -353,7 +354,7 @@ class FieldConflict:
     field: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ObjectState:
     """The live state of one object in one cluster. `exists` is False if the cluster answered that the object is absent.
 
@@ -400,7 +401,7 @@ class ObjectState:
     """The fields that `--adopt` would change, with those that only kubectl or Helm has set; None if it would take nothing from these."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class OwnedObject:
     """One row of a cluster's ledger: an object that failover created or adopted, by its UID.
 
@@ -417,7 +418,7 @@ class OwnedObject:
     """How a Job has ended, if a run waited for that."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ContainedObject:
     """An object that would be deleted along with its namespace or its CRD."""
 
@@ -429,7 +430,7 @@ class ContainedObject:
     holds_data: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Listing:
     """The objects in a namespace or of a CRD, except those that Kubernetes creates by itself and failover's own RBAC objects."""
 
@@ -442,7 +443,7 @@ class Listing:
     """The UIDs of owners that no longer exist."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RemovalFacts:
     """The facts that decide whether managed objects may be deleted in one cluster."""
 
@@ -462,7 +463,7 @@ class RemovalFacts:
     """Objects to be deleted that may exist: their creation got no response, and has not been read back yet."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ClusterObjects:
     """A snapshot of a cluster's objects, and the ledger of the managed objects there.
 

@@ -6,7 +6,7 @@ leads. `later(x)` declares a field with the default x, which is left out of the 
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from enum import StrEnum
 from functools import cached_property
 
@@ -16,6 +16,7 @@ from failover.model.expiry import Validity
 from failover.model.ids import ClusterName, Subject, VantageName
 from failover.model.kept_connections import KeptCount
 from failover.model.probe_options import ProbeOptions, file_name
+from failover.model.values import replace, value_type
 from failover.model.zones import ZoneServer
 
 
@@ -82,7 +83,7 @@ class Outcome(StrEnum):
         return self not in (Outcome.OK, Outcome.LOCAL)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ClusterAddresses:
     """The addresses and host names at which clients reach a cluster."""
 
@@ -90,7 +91,7 @@ class ClusterAddresses:
     targets: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ByName:
     """Makes a probe resolve a DNS name as a client would. `name`: as in the policy. `resolvers`: empty for the system's."""
 
@@ -99,7 +100,7 @@ class ByName:
     places: tuple[ClusterAddresses, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ProbeDefinition:
     """The instructions for one probe, which any vantage can run. They contain no secrets.
 
@@ -177,7 +178,7 @@ class ProbeDefinition:
         return tuple(replace(self, address=item, more_addresses=()) for item in addresses)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Reference:
     """An address outside the probed region, with which a vantage tests its own network. `region` "" means outside the fleet."""
 
@@ -191,7 +192,7 @@ class Reference:
     ca_pem: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ProbeResult:
     """Result of one probe. `latency_ms`: from the first byte sent to the verdict. `detail`: at most 256 printable
     characters. `partly`: it succeeded, but one of the endpoint's addresses did not answer.
@@ -225,7 +226,7 @@ class ProbeResult:
     """One of the probe's secret files is missing or unusable, or the server has rejected it."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Observation:
     """The typed result of one probe, as a vantage sends it.
 
@@ -277,7 +278,7 @@ class Observation:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Received:
     """An observation stamped by the controller: `measured_mono` = arrival − age, on the controller's monotonic clock."""
 
@@ -286,7 +287,7 @@ class Received:
     received_mono: float
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class VantageReport:
     """A vantage's report to the controller.
 

@@ -1,8 +1,7 @@
 """Journal entries for a rolling upgrade. A controller that meets an unknown field in the journal cannot lead."""
 
-from dataclasses import replace
-
 from failover.model.journal import Entry, RunOpened, RunWidened, StepFailed
+from failover.model.values import replace
 
 WITH_ADVICE = (RunOpened, RunWidened, StepFailed)
 

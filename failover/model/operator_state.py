@@ -4,17 +4,17 @@ A *pause* stops automation. A *cordon* keeps new replicas out of a cluster or re
 review (`doubt`) blocks all changes because the journal is missing, was restored or contradicts the fleet.
 """
 
-from dataclasses import dataclass, replace
 from datetime import datetime
 
 from failover.model.codec import encode_keeping_unknown, from_newer, later
 from failover.model.ids import VantageName
 from failover.model.snapshot import Cordon, cordoned_vantages
+from failover.model.values import replace, value_type
 
 OPERATOR_STATE_KEY = "people"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Pause:
     """Automation is paused: by whom, why and since when (I23)."""
 
@@ -27,7 +27,7 @@ class Pause:
         return f"paused by {self.by} at {self.at:%Y-%m-%d %H:%M} UTC{why}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class OperatorState:
     """The current pause, cordons and required review.
 

@@ -5,13 +5,13 @@ host, so their common fields are sent once.
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
 
 from failover.model.ids import ApplicationName, Subject
 from failover.model.observation import ProbeDefinition
+from failover.model.values import replace, value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PackedChecks:
     """A group of checks with the same fields as `shared`, except for the application and host name, which `hosts` lists."""
 

@@ -30,6 +30,7 @@ from failover.model.steps import (
     worker_of,
 )
 from failover.model.suspensions import AddressChange
+from failover.model.values import value_type
 from failover.model.verdict import Verdict, VerdictKind
 
 PLAN_SCHEMA = 1
@@ -118,7 +119,7 @@ def releases_stuck(step: Step, plan: "Plan") -> bool:
     return unplanned and isinstance(step, ScaleStep) and step.phase is Phase.RELEASE
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Placement:
     """Replicas of one workload in one cluster before and after, and the reason.
 
@@ -137,7 +138,7 @@ class Placement:
     """The cluster's baseline replicas, in the rows of a failback, a `sync` and a deploy."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Shed:
     """Replicas that another application gives up in a cluster (`after` below `before`) or gets back. `made_room_for`: the workload
     that needs the capacity.
@@ -151,7 +152,7 @@ class Shed:
     made_room_for: WorkloadRef
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ObjectRow:
     """How one object in one cluster compares with its manifest (`standing`), and what the plan does about it.
 
@@ -174,7 +175,7 @@ class ObjectRow:
     """An immutable field changes, and `--replace` may recreate the object."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ApplicationPlan:
     """One application's part of a plan. If `left_out` is set, none of it is done, and no other application waits for it.
 
@@ -224,7 +225,7 @@ class ApplicationPlan:
         return tuple(zip(zones, self.records, strict=True))
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)  # tests/simulation/plans.py wraps `__init__`
 class Plan:
     """Everything to be done, with reasons and assumptions. The same input gives the same bytes.
 

@@ -1,12 +1,11 @@
 """The request that tells the planner which kind of run to plan, for which clusters and with which options."""
 
-from dataclasses import dataclass
-
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, Domain
 from failover.model.plan import RunKind
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PlanRequest:
     """Input of the planner.
 

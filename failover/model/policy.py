@@ -35,6 +35,7 @@ from failover.model.schedule import Schedule, Window
 from failover.model.timing import Timing
 from failover.model.traffic import Prometheus, RequestQueries
 from failover.model.user import User
+from failover.model.values import value_type
 from failover.model.workload_kinds import DEFAULT_KINDS, ROLLOUT, WorkloadKind
 from failover.model.zones import DNSName, NameEndpoint, Zone
 
@@ -103,7 +104,7 @@ class TrafficOrder(StrEnum):
     """Evacuates like `AFTER_CAPACITY`. Automation also suspends and restores the addresses of failing clusters."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DataProbe:
     """How clients reach something: one data-plane probe. `address`: "" for those of the cluster's endpoint."""
 
@@ -119,7 +120,7 @@ class DataProbe:
     options: ProbeOptions | None = later(None)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ClusterAccess:
     """How the controller reaches the API server: a kubeconfig context, or the cluster that it runs in."""
 
@@ -129,7 +130,7 @@ class ClusterAccess:
     exec_allowed: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ClusterEntry:
     """One cluster of the fleet and its place in the failure-domain tree.
 
@@ -184,7 +185,7 @@ class ClusterEntry:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class VantageEntry:
     """A place that probes are sent from. `region` "" lies outside every region. `controller`: this is the controller itself.
 
@@ -270,7 +271,7 @@ class Fleet:
         return len(self.vantages) // 2 + 1
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WorkloadRef:
     """One scalable object in a cluster. Kind, namespace and name identify it."""
 
@@ -297,7 +298,7 @@ class WorkloadRef:
         return f"{self.object_kind.lower()}/{self.namespace}/{self.name}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PlacementRule:
     """One cluster that may run an application's workloads. `max_replicas` None: unbounded.
 
@@ -311,7 +312,7 @@ class PlacementRule:
     group: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Spread:
     """Over how many domains of a kind a workload is spread, and the largest share that one domain may hold.
 
@@ -324,7 +325,7 @@ class Spread:
     when: WhenUnsatisfiable = WhenUnsatisfiable.SCHEDULE_ANYWAY
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Workload:
     """A workload of an application, with one placement rule for each cluster.
 
@@ -365,7 +366,7 @@ class Workload:
         return self.replicas or (self.released.mode if self.released is not None else ReplicaMode.DIVIDED)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WorkloadSelector:
     """Selects workloads of one kind and namespace. Each gets the rules of `template`, whose name is empty."""
 
@@ -384,7 +385,7 @@ class WorkloadSelector:
         return f"{ref.api.plural} in {ref.namespace}" + (f" with {labels}" if labels else "")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SelectionGap:
     """Why selectors may have missed workloads that an application needs. `cluster`: only there."""
 
@@ -483,7 +484,7 @@ class Application:
         return {cluster: tuple(refs) for cluster, refs in found.items()}
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Policy:
     """Everything that the policy files say. `generation`: 16 hex digits over the compiled content."""
 

@@ -1,10 +1,10 @@
 """One mismatch between an application's `workloads` and the clusters, as `failover policy suggest` reports it."""
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import WorkloadRef
+from failover.model.values import value_type
 
 
 class UpdateKind(StrEnum):
@@ -17,7 +17,7 @@ class UpdateKind(StrEnum):
     """The workload is missing, but it comes from the application's manifests: the policy is right."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PolicyUpdate:
     """One suggested change for a workload of an application.
 

@@ -4,10 +4,11 @@ These values name the files that hold secrets, and never hold a secret themselve
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+
+from failover.model.values import replace, value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ProbeHeader:
     """A request header, with either its `value` or the `file` that holds the value."""
 
@@ -16,7 +17,7 @@ class ProbeHeader:
     file: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ProbeOptions:
     """A vantage that ignored these would send another request, so only vantages that support them get such a probe."""
 

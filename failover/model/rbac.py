@@ -13,6 +13,7 @@ from typing import Any
 
 from failover.model.inventory import PermissionProblem
 from failover.model.objects import Manifest, ObjectRef
+from failover.model.values import value_type
 
 GROUP = "rbac.authorization.k8s.io"
 ROLES = ("Role", "ClusterRole")
@@ -30,7 +31,7 @@ class MissingPermissions(PermissionProblem):
     """Empty for permissions in the whole cluster."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RbacRule:
     """One rule of a role: about resources, or about paths. Without `names` it holds for every object."""
 
@@ -99,7 +100,7 @@ def _is_valid(rule: RbacRule) -> bool:
     return bool(rule.verbs and rule.groups and rule.resources)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DelegatedRules:
     """The rules that failover must itself hold, in the object's namespace, to apply one role or binding of the manifests.
 

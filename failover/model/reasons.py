@@ -4,9 +4,8 @@ A `Refusal` tells why a safety rule blocks a change, and a `Problem` points to a
 values of `Refusal.code`.
 """
 
-from dataclasses import dataclass
-
 from failover.model.codec import later
+from failover.model.values import value_type
 
 KEEPS_WRITER = "keep-running"
 """Refusal code: `drain --keep-running` cannot move an application that must be served beside a writer which stays."""
@@ -26,7 +25,7 @@ SHELL_PROMPT = "$ "
 """Begins a line of a refusal's evidence that is a command to copy. It is never wrapped."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Refusal:
     """The reason why a rule refuses something: shown to people, sent as an event, and asserted by tests.
 
@@ -54,7 +53,7 @@ class Refusal:
         return (self.causes or (self.code,)) if self.overridable else ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Problem:
     """A mistake in a policy file: `file:line:column: path: sentence`. Line and column count from 1; 0 means the whole file."""
 

@@ -6,7 +6,6 @@ weights (the `baseline`). `later(x)` declares a field with the default x, which 
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 from datetime import datetime
 from enum import StrEnum
 from fractions import Fraction
@@ -15,6 +14,7 @@ from typing import TypeAlias
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, Epoch, ZoneName
 from failover.model.members import BaselineWeight, Member, Routing, Weight
+from failover.model.values import replace, value_type
 
 OwnedName: TypeAlias = tuple[ZoneName, ApplicationName, str, str]
 """A record set that one application owns in one zone: the zone, the application, its absolute name and its type."""
@@ -47,7 +47,7 @@ def label_of(name: str, record_type: str) -> str:
     return name if record_type == RecordType.STEERED else f"{name} {record_type}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RecordSet:
     """All records of one DNS name and type. `name`: absolute, lower case, with the final dot. `values`: sorted. `ttl`: in seconds.
 
@@ -150,7 +150,7 @@ class RecordSet:
         return {value: part / sum(parts.values()) for value, part in parts.items()}
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class FenceRecord:
     """TXT record `_failover-fence.<application>.<zone>`: who changed an application's names last.
 
@@ -198,7 +198,7 @@ class FenceRecord:
             ) from None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ZoneState:
     """The requested records of one zone, read from its primary at one moment.
 
@@ -221,7 +221,7 @@ class ZoneState:
         return next((fence for fence in self.fences if fence.application == application), None)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RecordChange:
     """A change of one record set from its expected state to its desired state. `before` is None if the set must not exist yet.
 
@@ -283,7 +283,7 @@ def why_exceeds_steering(change: RecordChange) -> str:
     )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ZoneChange:
     """One atomic update of one application's DNS names in one zone, fence included (compare-and-swap).
 
@@ -302,7 +302,7 @@ PROXIED = "cloudflare API"
 """The `ServerAnswer.server` for DNS names that Cloudflare proxies. No name server shows their origins."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ServerAnswer:
     """Answer of one authoritative server. `answered` False: no answer (never taken as empty); `matches`: it serves
     the intended records.
@@ -323,7 +323,7 @@ class ServerAnswer:
     lost: bool = later(False)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Verification:
     """Read-back of a change at every authoritative address of the zone (I15).
 
@@ -346,7 +346,7 @@ class Verification:
         return tuple(server.server for server in self.servers if not server.answered)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ZoneCapabilities:
     """A DNS provider's features and limits, and the fields of its `DNSZone` document.
 
@@ -391,7 +391,7 @@ class ZoneCapabilities:
         return not self.message
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Quota:
     """A resource that a provider limits. `what`: its name in the plural; `lasting`: it does not free itself with time."""
 

@@ -15,11 +15,11 @@ A number often has no owner. A write of 0 through the `scale` subresource remove
 subresource add none. The journal decides then: failover records every number before it sends it.
 """
 
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 from enum import StrEnum
 
 from failover.model.inventory import Autoscaler, WorkloadState
+from failover.model.values import value_type
 
 FAILOVER_MANAGER = "failover"
 """Begins the names of failover's field managers: `failover` applies objects, and `failover-e7` scales them in epoch 7."""
@@ -49,7 +49,7 @@ class Owner(StrEnum):
     AMBIGUOUS = "ambiguous"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SeenNumber:
     """A replica count or an autoscaler's minimum, as an API server reported it at the time `at`."""
 
@@ -82,7 +82,7 @@ class SeenNumber:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class LastWrite:
     """What the journal says about failover's last write of one number."""
 

@@ -5,10 +5,10 @@ With `replicas: 6` and the clusters `east` and `west` at equal weights, the mode
 runs 6 in each.
 """
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from failover.model.codec import later
+from failover.model.values import value_type
 
 
 class ReplicaMode(StrEnum):
@@ -18,7 +18,7 @@ class ReplicaMode(StrEnum):
     EACH = "each"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReleasedWorkload:
     """The facts about a workload that failover reads from one version (`release`) of the application's manifests.
 

@@ -9,7 +9,6 @@ diverge. A fenced member is kept stopped. Times named `_mono` are monotonic seco
 default x, which is left out of the JSON while it has that value.
 """
 
-from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
@@ -17,6 +16,7 @@ from failover.model.codec import later
 from failover.model.hosts import HostState
 from failover.model.ids import ClusterName, DatabaseName, RunId
 from failover.model.time import Now
+from failover.model.values import value_type
 
 MEMBER_POLL_EVERY_S = 2.0
 MEMBER_POLL_TIMEOUT_S = 3.0
@@ -36,7 +36,7 @@ class MemberRole(StrEnum):
     UNKNOWN = "unknown"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Handover:
     """The end of a demoted writer's log. A standby database that has replayed up to `position` has every write. `token`: the
     driver's proof.
@@ -46,7 +46,7 @@ class Handover:
     token: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class MemberReport:
     """One status response from a database member. Positions count bytes of the write-ahead log."""
 
@@ -102,7 +102,7 @@ class MemberReport:
     """Why commits hang, or would hang if this member were the writer, with the remedy."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Sample:
     """Every write that was acknowledged before the monotonic second `mono` lies before `position`."""
 
@@ -110,7 +110,7 @@ class Sample:
     position: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class MemberState:
     """The observed state of a database member. `look`: its latest status, requested at `asked_mono`. `error`: why a later request
     failed.
@@ -169,7 +169,7 @@ class MemberState:
         return max(self.look.received or 0, self.look.position or 0)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Replication:
     """All that one controller has seen of a database. `writer`: the member whose `samples` these are, oldest first.
 
@@ -192,7 +192,7 @@ class Replication:
         return next((one for one in self.members if one.cluster == cluster), MemberState(cluster=cluster))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DeposedWriter:
     """A former writer that was not demoted. `fork`, `safe_until`: the log position and recovery point of the standby database that
     replaced it.
@@ -204,7 +204,7 @@ class DeposedWriter:
     safe_until: datetime | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WriterRecord:
     """What the journal says about a database's writer. `writer` is the member that a run last promoted, or began to promote."""
 
@@ -229,7 +229,7 @@ class WriterRecord:
         return next((one for one in self.deposed if one.cluster == cluster), None)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DatabaseState:
     """The members' last answers and the journal's record of a database. `writer`: the member that has the role or had it last."""
 

@@ -1,13 +1,14 @@
 """Resources of replicas and nodes: CPU, memory, pods and extended resources, and how many replicas fit."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+
+from failover.model.values import value_type
 
 CPU, MEMORY, PODS = "cpu", "memory", "pods"
 """Names of the resources that every cluster has; any other name is an extended one, such as `nvidia.com/gpu`."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Resources:
     """CPU in millicores, memory in bytes, number of pods; `extended`: (name, whole units), by name."""
 

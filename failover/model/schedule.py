@@ -1,9 +1,9 @@
 """The timed entries of the policy: schedules, which start jobs, and time windows, which change where replicas are placed."""
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from failover.model.ids import ClusterName, ScheduleName
+from failover.model.values import value_type
 
 
 class JobKind(StrEnum):
@@ -23,7 +23,7 @@ CHECKS = frozenset({JobKind.DEEP_PROBE, JobKind.VALIDATE, JobKind.REPORT, JobKin
 """The jobs that change nothing, so they may be repeated at any time."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Schedule:
     """One calendar entry: five-field cron expression in a time zone, with jitter in seconds."""
 
@@ -37,7 +37,7 @@ class Schedule:
     suspended: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Window:
     """A recurring period with a different placement, for example more replicas in `east` during its business hours.
 

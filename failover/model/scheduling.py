@@ -1,13 +1,12 @@
 """What limits the new replicas of a workload in a cluster, besides free resources: rules about nodes, and quotas."""
 
-from dataclasses import dataclass
-
 from failover.model.codec import later
+from failover.model.values import value_type
 
 __all__ = ["ANYWHERE", "QuotaAllowance", "Scheduling"]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class QuotaAllowance:
     """A ResourceQuota, and how many more replicas it allows while no other workload of the namespace uses it up."""
 
@@ -15,7 +14,7 @@ class QuotaAllowance:
     replicas: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Scheduling:
     """Where Kubernetes lets the new replicas of one workload run.
 

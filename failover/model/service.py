@@ -7,6 +7,7 @@ from enum import Enum, IntEnum, auto
 from failover.model.checks import FailureCause as FailureCause
 from failover.model.checks import ServiceState as ServiceState
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.values import value_type
 from failover.model.verdict import Evidence, IntermittentFailure
 
 ApplicationPlace = tuple[ApplicationName, ClusterName]
@@ -28,7 +29,7 @@ class Strength(IntEnum):
     """The quorum has held for the confirmation time."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class FailureEvidence:
     """One piece of evidence that an application fails in a cluster. `lasting`, `recent`, `outlier`, `everywhere`: as in `CheckFinding`."""
 
@@ -125,7 +126,7 @@ NEEDS: Mapping[ServiceReader, EvidenceNeed] = {
 }
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ServiceHealth:
     """One application in one cluster. `cause`, `strength`, `share` and `since_mono` are set while it is `failing`."""
 
@@ -166,7 +167,7 @@ class ServiceHealth:
         return self.passed_mono is not None and self.passed_mono >= mono
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ApplicationHealth:
     """One application in all its clusters. The cluster "" stands for requests that a proxy answers."""
 

@@ -6,7 +6,7 @@ that a cluster runs in normal operation.
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from datetime import datetime
 
 from failover.model.baseline_records import BaselineRecordMap
@@ -29,13 +29,14 @@ from failover.model.replication import DatabaseState
 from failover.model.service import ApplicationPlace, ServiceHealth
 from failover.model.suspensions import Suspensions
 from failover.model.time import Now
+from failover.model.values import value_type
 from failover.model.verdict import Judgement
 
 VANTAGE = "vantage/"
 """The prefix of `Cordon.target` for a vantage."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Cordon:
     """A person's exclusion of a failure domain from getting new replicas, or of a vantage (`vantage/NAME`) from voting."""
 
@@ -52,7 +53,7 @@ def cordoned_vantages(cordons: Iterable[Cordon]) -> frozenset[VantageName]:
     )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Displacement:
     """A finished run that moved applications off a domain and is awaiting failback.
 
@@ -66,7 +67,7 @@ class Displacement:
     moved: tuple[ApplicationName, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Reservation:
     """Capacity that an unfinished run will use: `replicas` of a workload that the cluster has not been asked for yet.
 
@@ -81,7 +82,7 @@ class Reservation:
     sent: bool
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class OtherVersion:
     """An application's objects that a cluster has in a version other than the desired one.
 
@@ -99,7 +100,7 @@ class OtherVersion:
     older_in_manifests: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class NeededObject:
     """An object that is to be removed, although the object `user` of another application needs it."""
 
@@ -109,7 +110,7 @@ class NeededObject:
     user: ObjectRef
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Snapshot:
     """Input of the planner besides policy and request."""
 

@@ -1,7 +1,6 @@
 """Names the steps of a plan for people. Step ids, such as `records:shop:main:8e81bafe3e`, belong in logs and JSON only."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 
 from failover.model.cron_jobs import CronJobStep, WaitCronJobStep
 from failover.model.database_steps import (
@@ -26,6 +25,7 @@ from failover.model.steps import (
     WaitReadyStep,
 )
 from failover.model.text import counted, join_abbreviated
+from failover.model.values import replace
 
 NAMES_SHOWN = 2
 DATABASE_ACTION_NAMES = {

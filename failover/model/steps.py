@@ -5,7 +5,6 @@ up `west`, waits for ready replicas, and then changes DNS. `later(x)` declares a
 the JSON while it has that value. I9, I18 and the like are rules in docs/development/invariants.md.
 """
 
-from dataclasses import dataclass
 from enum import StrEnum
 from typing import ClassVar, TypeAlias, TypeGuard, assert_never
 
@@ -17,6 +16,7 @@ from failover.model.objects import ObjectAction, ObjectRef
 from failover.model.phase import Phase as Phase
 from failover.model.policy import WorkloadRef
 from failover.model.records import RecordChange
+from failover.model.values import value_type
 from failover.model.zones import ZONE_PATIENCE_S
 
 
@@ -27,7 +27,7 @@ class ScaleField(StrEnum):
     AUTOSCALER_MIN = "autoscaler-min"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ScaleStep:
     """Set a workload's replicas in one cluster to an absolute number (I18).
 
@@ -54,7 +54,7 @@ class ScaleStep:
     autoscaler_max_before: int | None = later(None)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WaitReadyStep:
     """Wait until enough replicas of the application's workloads are ready.
 
@@ -90,7 +90,7 @@ class WaitReadyStep:
         return tuple(dict.fromkeys([row[0] for row in self.targets] + [row[0] for row in self.objects]))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ChangeRecordsStep:
     """Change one application's record sets in one zone atomically, then read them back from every name server.
 
@@ -111,7 +111,7 @@ class ChangeRecordsStep:
     patience_s: float = later(ZONE_PATIENCE_S)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WaitStep:
     """Wait `seconds` after the steps in `needs` are done: for an old TTL and a margin (I15), between stages of a
     failback, or until open connections have closed (`for_connections`).
@@ -127,7 +127,7 @@ class WaitStep:
     for_connections: bool = later(False)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ProveGoneStep:
     """For a single writer: wait until the source's API server shows no replica of it any more (I10)."""
 
@@ -142,7 +142,7 @@ class ProveGoneStep:
     reason: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ObjectStep:
     """Create or change one object in one cluster by server-side apply, delete it, or stop managing it.
 
@@ -167,7 +167,7 @@ class ObjectStep:
     """The application that takes over the object when this application stops managing it."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WaitObjectStep:
     """Wait until a managed object is ready, for example a Job has succeeded or a quota is enforced. `assumed`: a person declared
     it ready.
@@ -185,7 +185,7 @@ class WaitObjectStep:
     assumed: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DryRunStep:
     """Try by dry run every object that the run has yet to apply for this application in a cluster. One refusal fails the step.
 

@@ -4,12 +4,12 @@
 continue alone, on its local copy of the store.
 """
 
-from dataclasses import dataclass
+from failover.model.values import value_type
 
 LEFT_BEHIND = "this controller was left behind by `failover store detach`: a fence carries the epoch of the detached one. Leave it running: `failover store attach` brings the detached store back to etcd"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StoreMember:
     """One etcd member. `voters`: the voting members of its cluster. `trouble`: why it does not serve; "" if it does.
     `quota_bytes`: 0 if unknown.

@@ -1,7 +1,8 @@
 """Rates how full a controller's volume or etcd's quota is, to decide when to warn, page or refuse deploys."""
 
-from dataclasses import dataclass
 from enum import IntEnum
+
+from failover.model.values import value_type
 
 MIB = 1 << 20
 
@@ -19,7 +20,7 @@ AMPLE_BYTES = {Fullness.RESERVE: 256 * MIB, Fullness.PAGE: 4096 * MIB, Fullness.
 """A level does not apply while so much is free, as on a large disk that the store shares with other programs."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Space:
     """A volume or a quota. Pages that the store has freed and will reuse do not count as used."""
 

@@ -1,9 +1,9 @@
 """Why automation has not suspended a failing address yet, or not restored a suspended one. `status` shows it."""
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from failover.model.reasons import Refusal
+from failover.model.values import value_type
 
 
 class SuspensionWaitCause(StrEnum):
@@ -27,7 +27,7 @@ class SuspensionWaitCause(StrEnum):
     REFUSED = "refused"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SuspensionWait:
     """`sentence` is a clause such as "8 of 12 replicas are ready elsewhere". `refusals`: those of the guards, for `REFUSED`."""
 

@@ -5,7 +5,6 @@ The published addresses are the desired ones minus the suspended ones. A `place`
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 
@@ -15,6 +14,7 @@ from failover.model.members import Weight
 from failover.model.policy import Application, Mode, TrafficOrder, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.service import ApplicationPlace
+from failover.model.values import value_type
 
 NAME_CHANGES_MAX, NAME_CHANGES_WINDOW_S = 12, 3600.0
 """Automation suspends and restores in one record set at most this often. Each suspension reserves the change that ends it."""
@@ -46,7 +46,7 @@ class AddressReason(StrEnum):
         return self in (AddressReason.DEAD, AddressReason.OUTLIER)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class AddressOrder:
     """Give a cluster `percent` of its normal weight in an application's names: 0 suspends it, and 100 restores it."""
 
@@ -64,7 +64,7 @@ class AddressOrder:
         return self.application, self.cluster
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SuspendedName:
     """The cluster's values in one record set, each with its weight if a failback had restored only a part, or else 0."""
 
@@ -75,7 +75,7 @@ class SuspendedName:
     """The result that the provider has accepted; None while that is unknown."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class AddressChange:
     """An order in a plan, with the record sets that it changes."""
 
@@ -83,7 +83,7 @@ class AddressChange:
     names: tuple[SuspendedName, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Suspension:
     """The latest suspension of a place. It is remembered after its end, to count relapses and changes.
 

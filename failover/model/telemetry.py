@@ -1,7 +1,8 @@
 """Events that the controller sends to metrics and logs."""
 
-from dataclasses import dataclass
 from datetime import datetime
+
+from failover.model.values import value_type
 
 BEGAN, ENDED = "condition.began", "condition.ended"
 FIGURES = "fleet.figures"
@@ -69,7 +70,7 @@ at 1.
 """
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class TelemetryEvent:
     """One event. `name`: dotted, stable (`verdict.changed`, `run.closed`, `guard.refused`, `alert`).
 

@@ -1,10 +1,11 @@
 """The current time as a value, which is passed to the core because the core never reads a clock itself."""
 
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
+from failover.model.values import value_type
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+
+@value_type
 class Now:
     """One reading of both clocks of this machine.
 

@@ -1,9 +1,9 @@
 """The requests of real clients as Prometheus counts them: whom to ask, the queries, and their results."""
 
-from dataclasses import dataclass
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Prometheus:
     """A server with Prometheus's query API. Holds the paths of secrets, never their values.
 
@@ -21,7 +21,7 @@ class Prometheus:
 PROMETHEUS_FILES = ("token_file", "password_file", "ca_file")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RequestQueries:
     """An application's two queries, which return requests per second, averaged over `window_s`."""
 
@@ -31,7 +31,7 @@ class RequestQueries:
     window_s: float = 60.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ResultSeries:
     """One series of a result. `cluster` is the value of the source's cluster label, or ""."""
 
@@ -39,7 +39,7 @@ class ResultSeries:
     value: float
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class QueryResults:
     """One source's results for one application. `ages_s`: of the newest samples behind `total`; None if it cannot tell."""
 
@@ -48,7 +48,7 @@ class QueryResults:
     ages_s: tuple[ResultSeries, ...] | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RequestRates:
     """Usable data about one application in one cluster."""
 
@@ -60,7 +60,7 @@ class RequestRates:
         return min(1.0, self.failed_per_s / self.total_per_s)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class NoData:
     """Why the requests are unknown. `idle`: this is normal for a cluster without clients. `sparse`: there are a few requests."""
 

@@ -5,9 +5,11 @@ Times are Unix seconds, and shares run from 0 to 1. None is unknown. A series ha
 
 from bisect import bisect_right
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from enum import StrEnum
 from typing import Any, NamedTuple
+
+from failover.model.values import replace, value_type
 
 TRAFFIC_KEY = "traffic"
 """The stored document of the recent history. `traffic/SLOT` has that of an incident that has ended."""
@@ -55,7 +57,7 @@ SharePlace = tuple[str, str]
 """An application and a cluster."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class TrafficHistory:
     """Nothing is known after `until`. `incidents` has the slot of each ended incident that is stored, oldest first."""
 

@@ -1,8 +1,9 @@
 """People and pipelines that give commands over the network, and their roles."""
 
-from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
+
+from failover.model.values import value_type
 
 
 class Role(StrEnum):
@@ -16,7 +17,7 @@ class Role(StrEnum):
         return list(Role).index(self) >= list(Role).index(other)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class User:
     """An API user. `token_sha256`: one digest, or two during a rotation. `applications`: the only ones that the user may change;
     () for all.

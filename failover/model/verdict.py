@@ -14,6 +14,7 @@ from functools import cached_property
 from failover.model.codec import later
 from failover.model.ids import ClusterName, RegionName, Subject, VantageName
 from failover.model.observation import Outcome, Signal
+from failover.model.values import value_type
 
 
 class Vote(StrEnum):
@@ -66,7 +67,7 @@ _SERVE = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class VoteView:
     """One vantage's vote, with the probe results behind it.
 
@@ -90,7 +91,7 @@ class VoteView:
     """Its probes pass, but too few yet for a vote."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SignalView:
     """The votes on one signal of one subject. `configured` vantages may vote, and `quorum` of them must agree."""
 
@@ -101,7 +102,7 @@ class SignalView:
     votes: tuple[VoteView, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Evidence:
     """One observation that a decision cites (I2). `measured_mono`: controller's monotonic seconds."""
 
@@ -112,7 +113,7 @@ class Evidence:
     measured_mono: float
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Verdict:
     """The health of one subject, derived from the votes on its `data` plane and `control` plane.
 
@@ -172,7 +173,7 @@ class Verdict:
         return self.kind.serves or (self.kind is VerdictKind.UNKNOWN and self.reached)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class IntermittentFailure:
     """A cluster, or an application there, that failed again and again for much of the last ten minutes.
 
@@ -193,7 +194,7 @@ class IntermittentFailure:
         return frozenset(item.vantage for item in self.evidence if item.measured_mono >= mono)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DeadAddress:
     """One address, or the host name of a DNS name's own endpoint, that fails while its cluster answers. `subject`: of the probe."""
 
@@ -203,7 +204,7 @@ class DeadAddress:
     no_such_name: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Freeze:
     """All automation stops: too much looks wrong at once (I6)."""
 
@@ -212,7 +213,7 @@ class Freeze:
     sentence: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WarmUp:
     """A period in which automation changes nothing, because it waits for enough probe results (I7).
 
@@ -225,7 +226,7 @@ class WarmUp:
     quorum: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Alert:
     """A warning for people. `code`: stable; `page`: wake the person on call.
 

@@ -1,11 +1,11 @@
 """Lists the Kubernetes kinds that failover scales by default, and describes how to address any scalable kind in the API."""
 
-from dataclasses import dataclass
+from failover.model.values import value_type
 
 ROLLOUT = "Rollout"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WorkloadKind:
     """A resource with a `scale` subresource. `field`: the key of its `spec` that holds the replicas."""
 

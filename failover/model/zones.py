@@ -4,13 +4,13 @@ A zone's fence is the marker that makes it reject changes from a former leader. 
 `later(x)` declares a field with the default x that is left out of the JSON while it has that value.
 """
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from failover.model.codec import later
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.records import RecordType, label_of
+from failover.model.values import value_type
 
 
 class Publish(StrEnum):
@@ -20,7 +20,7 @@ class Publish(StrEnum):
     FIRST = "first"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ZoneServer:
     """One authoritative address. Updates go to the zone's `primary`; every one is read back."""
 
@@ -40,7 +40,7 @@ silent one later.
 """
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Zone:
     """One DNS zone at one provider, and how to change it. Several zones may share an apex; each has its own fence.
 
@@ -90,7 +90,7 @@ class Zone:
     changes_per_second: float = later(ZONE_CHANGES_PER_S)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class NameEndpoint:
     """One way into a cluster, such as the load balancer of an ingress."""
 
@@ -109,7 +109,7 @@ class NameEndpoint:
         return (*self.ipv4, *self.ipv6) or self.targets
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DNSName:
     """One record set that publishes an application, at one provider. `clusters`: in order of preference for `first`.
 

@@ -1,8 +1,7 @@
 """Defines an alert: a page, warning or note whose messages share one key. It is open from being sent until it is resolved."""
 
-from dataclasses import dataclass, replace
-
 from failover.model.text import one_line
+from failover.model.values import replace, value_type
 from failover.status.condition import Condition, Severity
 
 INCIDENT = "incident"
@@ -22,7 +21,7 @@ MORE = "(more)"
 SENTENCE_MAX, TITLE_MAX = 1500, 140
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PagingAlert:
     """One alert, whose messages share one key. `regions`: where the fault lies."""
 

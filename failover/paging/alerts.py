@@ -2,11 +2,11 @@
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import replace
 
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.drills import DrillMethod, DrillOutcome
 from failover.model.text import join_abbreviated, one_line
+from failover.model.values import replace
 from failover.paging.alert import (
     DECISION_CODES,
     INCIDENT,

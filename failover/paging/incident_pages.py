@@ -5,9 +5,9 @@ of what people were told.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import replace
 
 from failover.model.observation import Signal
+from failover.model.values import replace
 from failover.model.verdict import Vote
 from failover.paging.alert import (
     CHANGED_NOTE,

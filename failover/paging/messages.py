@@ -4,12 +4,12 @@ A `PagingAlert` is an alert, and a `Thread` is one occurrence of it, from firing
 """
 
 import re
-from dataclasses import replace
 from datetime import datetime
 
 from failover.model.notifier import Message, MessageEvent, Notifier
 from failover.model.policy import Fleet
 from failover.model.text import short_duration
+from failover.model.values import replace
 from failover.paging.alert import PagingAlert
 from failover.paging.outbox import Thread
 

@@ -8,7 +8,7 @@ default x that is left out of the JSON while it has that value.
 """
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 from itertools import zip_longest
 
@@ -17,6 +17,7 @@ from failover.model.fence_copies import decoded_copy
 from failover.model.ids import ClusterName
 from failover.model.policy import Fleet
 from failover.model.text import one_line
+from failover.model.values import replace, value_type
 from failover.paging.alert import INCIDENT, RESOLVE_AFTER_MAX_S, TITLE_MAX, PagingAlert
 from failover.paging.outbox import Outbox, PageDelivery, Thread, fingerprint, with_finished
 from failover.status.condition import Severity
@@ -49,7 +50,7 @@ class OpenPage:
     after_failback: str = later("")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PageCopy:
     """A backup of a fleet's open pages. `left_out`: how many pages did not fit."""
 

@@ -5,11 +5,11 @@ until the notifier accepts it. Only then is the `resolved` message sent.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from failover.model.codec import digest
 from failover.model.notifier import MessageEvent, Notifier, NotifierType
+from failover.model.values import replace, value_type
 from failover.paging.alert import EVENT_CODES, INCIDENT, PagingAlert
 from failover.status.times import seconds_of
 
@@ -21,7 +21,7 @@ WRITER_CODES = frozenset({"no-writer", "writer-stranded"})
 """These ask to move a writer, as the page about its lost region may have done."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PageDelivery:
     """The delivery state of one thread at one notifier.
 
@@ -39,7 +39,7 @@ class PageDelivery:
     adopted: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Thread:
     """One occurrence of an alert. `topic`: the alert when the thread began. `calm_since`: when the alert cleared; survives leader
     changes.
@@ -76,7 +76,7 @@ class Thread:
         return MessageEvent.RESOLVED if self.ended is not None and not delivery.resolved else None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class NotifierTrouble:
     """Why the last attempt of a notifier failed. `since`: the first failure in a row."""
 
@@ -85,7 +85,7 @@ class NotifierTrouble:
     since: datetime
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Outbox:
     """The stored delivery state of all alerts. Threads are in the order in which they began.
 

@@ -1,9 +1,9 @@
 """Words a page: who is hurt, why, what automation does, one command, and the runbook of the cause."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
 from failover.model.text import capitalised, join_abbreviated, one_line
+from failover.model.values import replace
 from failover.paging.alert import SENTENCE_MAX, TITLE_MAX, PagingAlert
 from failover.status.causes import IncidentCause
 from failover.status.condition import Condition, Severity

@@ -16,6 +16,7 @@ from failover.model.codec import to_plain
 from failover.model.errors import OutcomeUnknown, Rejected, Throttled, Unavailable
 from failover.model.notifier import Message, MessageEvent, NotifierEndpoint, NotifierType
 from failover.model.text import join_abbreviated, one_line
+from failover.model.values import value_type
 from failover.paging.messages import headline, plain_text, sentences
 from failover.policy.endpoints import signing_key
 
@@ -38,7 +39,7 @@ class PagerRequest:
     headers: Mapping[str, str] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReceiverAnswer:
     status: int
     body: bytes = b""

@@ -4,9 +4,9 @@
 """
 
 from collections.abc import Iterable
-from dataclasses import replace
 
 from failover.model.store_member import LEFT_BEHIND
+from failover.model.values import replace
 from failover.paging.alert import INCIDENT, PagingAlert, alert_for_condition
 from failover.status.condition import Condition, Severity
 

@@ -1,7 +1,6 @@
 """Rebuilds the history of drills and measured incidents from the journal. Keeps a year, even after their runs are forgotten."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from failover.model.drills import (
@@ -15,12 +14,13 @@ from failover.model.drills import (
 )
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import JournalEntry
+from failover.model.values import replace, value_type
 
 YEAR = timedelta(days=366)
 HISTORY_MAX = 2000
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DrillRecord:
     """The journal's record of one drill.
 
@@ -56,7 +56,7 @@ class DrillRecord:
         return self.ended.outcome if self.ended is not None else None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DrillHistory:
     """Past drills and measured incidents, oldest first."""
 

@@ -6,9 +6,9 @@ hold such connections open during a drill to show this. A "target" is one applic
 
 from collections import defaultdict
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from failover.model.kept_connections import KeptRequests, KeptTarget
+from failover.model.values import value_type
 
 UNMEASURED_MAX = 10
 """The most unmeasured targets that the journal lists."""
@@ -21,7 +21,7 @@ KEEP_ALIVE_ADVICE = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class KeptSeries:
     """One vantage's request counts for one target.
 

@@ -6,7 +6,6 @@ time, the request counts, and whether so many requests fail that the drill must 
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
 
 from failover.health.checks.significance import VANTAGES_MIN, significantly_exceeds
 from failover.model.drills import DrillBegan, Recovery, Requests
@@ -14,9 +13,10 @@ from failover.model.ids import ClusterName
 from failover.model.name_samples import NameSample
 from failover.model.policy import Application
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class MoveTimes:
     """The monotonic times of one application's move away from the clusters in `sources`.
 

@@ -13,13 +13,14 @@ from failover.execution.runs.outcome import outcome_of
 from failover.execution.runs.step_gate import is_superseded
 from failover.model.drills import DrillOutcome, DrillTurned
 from failover.model.journal import Run, RunState
+from failover.model.values import value_type
 
 FAILBACKS_MAX = 3
 MEASUREMENT_WAIT_S = 120.0
 """How long a drill waits for resolvers after its drain, even if its hold is shorter."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DrillSituation:
     """The controller's current observations of a drill and the fleet.
 

@@ -1,7 +1,6 @@
 """Collects the data for a drill's report. Journal entries after the drill's last are ignored, so the report is reproducible."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 
@@ -25,6 +24,7 @@ from failover.model.drills import (
 from failover.model.journal import JournalEntry
 from failover.model.kept_connections import KeptRequests
 from failover.model.text import capitalised, join_abbreviated
+from failover.model.values import replace, value_type
 
 UNDER_WAY, INCIDENT = "under way", "incident"
 
@@ -46,7 +46,7 @@ NOT_RECORDED = KeptRequests(
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ObjectiveResult:
     """Compares an application's `rto` or a database's `rpo` (`promised_s`) with what was measured.
 
@@ -67,7 +67,7 @@ class ObjectiveResult:
     last: "ObjectiveResult | None" = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PastDrillOrIncident:
     """A past drill, or a real run with the `outcome` `incident`. `worst`: an unknown recovery, or else the slowest relative to its
     `rto`.
@@ -81,7 +81,7 @@ class PastDrillOrIncident:
     worst: ObjectiveResult | None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DrillReport:
     """Everything that the report of one drill shows.
 

@@ -1,12 +1,12 @@
 """Judges a standby that a drill has started, by its pods and the application's check, and words the drill's result."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
 
 from failover.model.checks import CheckFinding, ServiceState
 from failover.model.drills import DrilledStandby, DrillOutcome, UnprovenApplication
 from failover.model.inventory import VOLUMES_PENDING, WaitCause, WaitingReplicas, WorkloadState
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 from failover.planner.moves.stuck import waiting_reason
 
 NO_CONTAINER = frozenset(
@@ -21,7 +21,7 @@ HOPELESS_S = 60.0
 LISTED_MAX = 3
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StandbyLook:
     """The result if the drill ended now. It is final once it has lasted for `final_after_s`; None: only at the deadline."""
 

@@ -7,7 +7,6 @@ and the others still move. The `actor` is whoever asks for the run. Only a perso
 
 from collections.abc import Iterator, Mapping
 from collections.abc import Set as AbstractSet
-from dataclasses import replace
 
 from failover.execution.guards.blast_radius import blast_radius_refusals, overload_refusals
 from failover.execution.guards.evidence import (
@@ -40,6 +39,7 @@ from failover.model.reasons import Refusal
 from failover.model.step_names import step_name
 from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ChangeRecordsStep, ScaleStep, Step
+from failover.model.values import replace
 from failover.planner.databases.together import propagate_refusals, with_known_needs
 from failover.planner.explain import with_parts
 from failover.planner.steps.assumptions import assumptions_of, steady_sources

@@ -6,7 +6,6 @@ one place), the run checks before that writer stops: afterwards the old cluster 
 """
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
 from enum import Enum
 
 from failover.execution.guards.admission import is_drill
@@ -24,6 +23,7 @@ from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.service import FailureCause, ServiceReader, ServiceState
 from failover.model.steps import ChangeRecordsStep, Step, WaitReadyStep
+from failover.model.values import value_type
 from failover.planner.clients.failing_checks import CHECKED_RUNS
 from failover.planner.records.clients import Values
 from failover.planner.records.moved_clients import MovedClients, moved_clients
@@ -38,7 +38,7 @@ class WriterMoveStage(Enum):
     MOVED = "it has left, so the clients stay only where the check still passes"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DueCheck:
     """A health check that the application must pass in `targets`, the clusters that gain its clients. `awaited` says that the run
     has already waited for their replicas to be ready.

@@ -7,7 +7,6 @@ to docs/development/invariants.md.
 """
 
 from collections.abc import Iterator
-from dataclasses import replace
 from datetime import datetime, timedelta
 
 from failover.execution.guards.guard_context import GuardContext
@@ -22,6 +21,7 @@ from failover.model.observation import Signal
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
+from failover.model.values import replace
 from failover.model.verdict import Evidence, IntermittentFailure, SignalView, Verdict, VerdictKind, Vote
 
 RECENT_FAILURE_S = 120.0

@@ -3,7 +3,7 @@
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime
 
 from failover.execution.runs.displaced import RunSummary
@@ -17,6 +17,7 @@ from failover.model.replication import DatabaseState
 from failover.model.service import ServiceHealth
 from failover.model.suspensions import Suspensions
 from failover.model.time import Now
+from failover.model.values import replace, value_type
 from failover.model.verdict import Judgement
 from failover.planner.clients.latest_probes import LatestProbes
 from failover.planner.clients.service import Need
@@ -49,7 +50,7 @@ NO_READINESS = ReadinessSnapshot({})
 ServiceOf = Callable[[ApplicationName, ClusterName, CheckFinding | None], ServiceHealth]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class GuardContext:
     """The state against which guards check a plan or a change.
 

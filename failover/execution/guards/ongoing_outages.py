@@ -6,7 +6,6 @@ failback" until its applications have returned.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
 
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.runs.displaced import DISPLACING_RUN_KINDS, RunSummary
@@ -14,10 +13,11 @@ from failover.model.ids import ApplicationName, RegionName
 from failover.model.journal import RunState
 from failover.model.plan import ApplicationPlan, Plan
 from failover.model.policy import Policy
+from failover.model.values import value_type
 from failover.model.verdict import Verdict
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class OngoingOutage:
     """The loss of one region, with the runs that moved away from it, in the order of the history."""
 

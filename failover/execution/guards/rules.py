@@ -3,10 +3,10 @@
 import difflib
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
 from enum import StrEnum
 
 from failover.model.reasons import Refusal
+from failover.model.values import value_type
 
 
 class RuleStrictness(StrEnum):
@@ -17,7 +17,7 @@ class RuleStrictness(StrEnum):
     AUTOMATION = "automation"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Rule:
     """One guard. `invariant`: the invariant that it keeps; `about`: one sentence for docs/development/invariants.md."""
 

@@ -6,7 +6,6 @@ Once retention has deleted entries, the checkpoint is their only record, and no 
 import hashlib
 import json
 from collections.abc import Iterator
-from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
@@ -26,13 +25,14 @@ from failover.model.policy import WorkloadRef
 from failover.model.records import OwnedName
 from failover.model.replication import WriterRecord
 from failover.model.suspensions import Suspension
+from failover.model.values import value_type
 
 CHECKPOINT_KEY = "checkpoint"
 FORMAT = "checkpoint 1"
 """A released format, which every later release must read. A new field needs a default; any other change needs a migration."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SavedJournal:
     """A frozen copy of `JournalState`, which explains the fields. `resting` holds the baseline replica counts.
 

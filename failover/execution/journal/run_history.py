@@ -6,7 +6,7 @@ runs are *folded* into these records before they are dropped from memory.
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from datetime import datetime, timedelta
 from functools import cached_property
 from operator import is_
@@ -42,10 +42,11 @@ from failover.model.records import RecordSet
 from failover.model.snapshot import Displacement
 from failover.model.suspensions import AddressReason, Suspensions
 from failover.model.time import Now
+from failover.model.values import replace, value_type
 from failover.planner.target.cluster_replicas import MovesAwaitingFailback, has_unrecorded_count
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Folded:
     """The baseline records that result from the oldest runs. `runs` names those of them that are still in memory."""
 

@@ -4,7 +4,6 @@ An address counts as suspended from the intent to remove it until a provider has
 can never leave an address out of DNS that the journal believes to be published.
 """
 
-from dataclasses import replace
 from datetime import datetime, timedelta
 
 from failover.execution.runs.displaced import DISPLACING_RUN_KINDS, moved_applications
@@ -26,6 +25,7 @@ from failover.model.suspensions import (
     Suspension,
     Suspensions,
 )
+from failover.model.values import replace
 
 
 def suspensions_after(known: Suspensions, run: Run, event: Entry, at: datetime) -> Suspensions:

@@ -6,7 +6,6 @@ journal records the 4. A journal restored from an older backup lacks that record
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
 from datetime import datetime
 
 from failover.model.baseline_records import BaselineRecord, BaselineRecordMap, BaselineReplicas
@@ -17,9 +16,10 @@ from failover.model.journal import BaselinesRecovered, Run, StepProgress, StepSt
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.replica_owner import LastWrite
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RecoveredBaseline:
     """Notes that a workload's baselines were recovered from the copy written at `written_at`.
 

@@ -7,7 +7,6 @@ do not matter. A write has "landed" if the cluster applied it.
 """
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import replace
 from datetime import datetime
 
 from failover.execution.runs.fold import may_have_applied
@@ -27,6 +26,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 from failover.model.replica_owner import CACHE_LAG_MAX, LastWrite, Owner, SeenNumber, owner_of
 from failover.model.steps import Phase, ScaleField, ScaleStep
+from failover.model.values import replace
 
 BaselineRecords = dict[WorkloadRef, dict[ClusterName, BaselineRecord]]
 BaselineEvent = tuple[datetime, Run, ScaleStep | None]

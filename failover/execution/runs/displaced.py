@@ -4,7 +4,6 @@ A run "displaces" an application by moving its clients or replicas away from a c
 """
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, replace
 from datetime import datetime
 
 from failover.execution.runs.fold import AUTOMATION, may_have_applied
@@ -19,11 +18,12 @@ from failover.model.policy import Fleet
 from failover.model.records import RecordSet
 from failover.model.snapshot import Displacement
 from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
+from failover.model.values import replace, value_type
 
 DISPLACING_RUN_KINDS = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RunSummary:
     """The facts about a run that the limits on evacuations need (invariants I8, I21).
 

@@ -1,7 +1,6 @@
 """Finds the DNS changes of a failover that a suspension had already made, so that its report shows when clients really moved."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from datetime import datetime
 
 from failover.execution.runs.fold import fold
@@ -9,9 +8,10 @@ from failover.model.ids import RunId, StepId
 from failover.model.journal import EffectRecorded, JournalEntry, Run, StepState
 from failover.model.records import RecordSet
 from failover.model.steps import ChangeRecordsStep
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class EarlyRemoval:
     """The change that the suspension `run` made in a record set. `served_at` is None unless it was read back."""
 

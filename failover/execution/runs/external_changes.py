@@ -6,7 +6,6 @@ scale-downs. It also applies failover's own changes to inventories (cached reads
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from failover.execution.runs.baseline_records import last_write
@@ -27,6 +26,7 @@ from failover.model.replica_owner import (
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ScaleField, ScaleStep
 from failover.model.time import Now
+from failover.model.values import replace, value_type
 
 LandedScale = tuple[RunId, ScaleStep, LastWrite]
 """A change of replicas that reached its cluster: the run, its step, and the time and version of the write."""
@@ -34,7 +34,7 @@ REVERT_WINDOW = timedelta(hours=1)
 """How long a count is watched. A later change counts as a new decision, not as a reaction to the run."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class OverwrittenScale:
     """A run set `workload` in `cluster` to `set_to` replicas, and `manager` has set it to `wanted` since.
 
@@ -56,7 +56,7 @@ class OverwrittenScale:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RevertedCount:
     """A count that another manager overwrote. `what`: describes the field. `value`: its current value."""
 

@@ -6,7 +6,6 @@ further failed clusters.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 from datetime import datetime, timedelta
 
 from failover.model.changes import EffectResult, ObjectChange
@@ -34,6 +33,7 @@ from failover.model.journal import (
     StepState,
 )
 from failover.model.steps import ChangeRecordsStep, ScaleStep, Step
+from failover.model.values import replace
 
 AUTOMATION = "automation"
 ACCEPTED_AFTER_CLOSE = (EffectRecorded, StepDone, ResolversAsked)

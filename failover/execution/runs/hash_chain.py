@@ -7,18 +7,18 @@ written, so that a later version with more fields still verifies older entries.
 import hashlib
 import json
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
 from datetime import UTC
 
 from failover.model.codec import canonical_json
 from failover.model.journal import JournalEntry, PersonSaid
+from failover.model.values import replace, value_type
 
 HASH_CHUNK_CHARS = 65_536
 """Characters of an entry's text that are hashed at once."""
 RETENTION_VERB = "retention"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StoredJournalLine:
     """One journal entry as it is stored. `at`: RFC 3339 in UTC; `text`: canonical JSON of the entry."""
 
@@ -31,7 +31,7 @@ class StoredJournalLine:
     hash: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ChainFault:
     """The first entry that breaks the chain, and how."""
 

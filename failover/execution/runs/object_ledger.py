@@ -5,13 +5,14 @@ This "ledger" is built from the journal, so it is never ahead of it. In the jour
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from failover.model.changes import EffectResult, Intent, ObjectChange
 from failover.model.ids import ClusterName, IntentId
 from failover.model.journal import EffectRecorded, Entry, IntentRecorded, Run, StepDone, StepFailed
 from failover.model.objects import ObjectAction, ObjectRef, OwnedObject, Progress
 from failover.model.steps import ObjectStep, WaitObjectStep
+from failover.model.values import replace
 
 OUTCOMES = {"job-failed": Progress.FAILED, "job-unknown": Progress.UNKNOWN}
 """Maps the failure code of a step that waited for a Job to that Job's outcome."""

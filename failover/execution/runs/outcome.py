@@ -7,7 +7,6 @@ succeeded. A `part` is one application's share of the plan, and an object's `sta
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
 
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.interrupted_deploys import UNREACHABLE_CODES
@@ -31,6 +30,7 @@ from failover.model.reasons import (
 from failover.model.step_names import steps_name
 from failover.model.steps import ChangeRecordsStep, Step, WaitObjectStep, is_change
 from failover.model.text import counted, join_abbreviated, one_line
+from failover.model.values import replace, value_type
 
 PENDING_CODE, UNPLACED = "owed", "unplaced"
 """Shortfall codes that belong to no guard: pending for an unreachable cluster, and replicas that fit nowhere."""
@@ -81,7 +81,7 @@ ONE_TIME_OVERRIDES = ("busy", "job-unknown", "job-unproven")
 """Overrides about one run or Job, which the next command must not repeat."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Shortfall:
     """One thing that a command did not achieve. `code` is the safety rule or object status that caused it. `application` is empty
     if it concerns all.
@@ -94,7 +94,7 @@ class Shortfall:
     """The `KIND/NAME` with which `--replace` would end it."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RunOutcome:
     """The result of a command.
 

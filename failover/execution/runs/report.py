@@ -1,7 +1,7 @@
 """The report of a run, from the journal alone: seconds by phase, replicas, record sets, timeline."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from datetime import datetime
 
 from failover.execution.runs.early_removals import EarlyRemoval, early_removals
@@ -33,9 +33,10 @@ from failover.model.records import PROXIED, ServerAnswer
 from failover.model.step_names import step_name_by_id
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.text import join_abbreviated
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PhaseTimes:
     """Seconds by phase; None if a phase was not reached or is not part of the run.
 
@@ -52,7 +53,7 @@ class PhaseTimes:
     dns_effective_s: float | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReplicaTotals:
     """Replica counts: `lost` in the source clusters, `replaced` by scale-ups elsewhere, and `ready` there (0 until all are ready)."""
 
@@ -61,7 +62,7 @@ class ReplicaTotals:
     ready: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RecordCounts:
     """Record sets `changed` by an acknowledged change, and `verified` at every authoritative server that answered."""
 
@@ -69,7 +70,7 @@ class RecordCounts:
     verified: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RunReport:
     """Everything that a manager or an auditor asks about one run.
 

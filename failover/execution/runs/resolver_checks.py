@@ -4,13 +4,13 @@ Runs do not wait for resolvers, whose caches we do not control. The answers go i
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from failover.model.ids import RunId, StepId, ZoneName
 from failover.model.journal import Run, StepState
 from failover.model.records import RecordSet
 from failover.model.steps import ChangeRecordsStep
+from failover.model.values import value_type
 from failover.model.zones import Zone
 
 MARGIN_S = 5.0
@@ -23,7 +23,7 @@ LATE_MAX_S = 3600.0
 """Resolvers are not asked later than this, for example by a controller that was down."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ResolverQuery:
     """Record sets to ask a zone's resolvers for. A wrong answer is recorded only after `until`."""
 

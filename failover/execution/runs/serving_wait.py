@@ -1,9 +1,9 @@
 """Decides whether a version that has rolled out in a cluster serves there, so that its deploy may continue."""
 
-from dataclasses import dataclass
 from enum import IntEnum, auto
 
 from failover.model.service import CHECK_CAUSES, ServiceHealth, ServiceReader, ServiceState, Strength
+from failover.model.values import value_type
 
 GIVE_UP_AFTER_S = 60.0
 """How long a check may fail before a run gives up. An ingress or a cloud load balancer needs time to pick up new endpoints."""
@@ -23,7 +23,7 @@ class Proof(IntEnum):
     """Clients keep failing. The deploy ends, so that the application is free for a rollback or a failover."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ServingTrial:
     """One version in one cluster. Times are monotonic seconds."""
 

@@ -6,7 +6,6 @@ moved. A run is "superseded" if it was aborted so that another run can take over
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import TypeGuard
@@ -31,6 +30,7 @@ from failover.model.steps import (
     WaitStep,
     target_of,
 )
+from failover.model.values import replace, value_type
 
 TEMPORARY_REFUSALS = frozenset(
     {
@@ -81,7 +81,7 @@ class StepClearance(StrEnum):
     FAIL = "fail"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StepAnswer:
     """`reason`: why it waits or fails. `until`: when the wait ends; None for a blocked step, which is tried again each round."""
 
@@ -90,7 +90,7 @@ class StepAnswer:
     until: datetime | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class BlockedStep:
     """Remembers why a step's last attempt was blocked. `refusal` is None if that reason no longer applies.
 

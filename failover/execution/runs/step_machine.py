@@ -5,7 +5,6 @@ A crash may fall in between, so a step with an intent and no known effect is rea
 """
 
 from collections.abc import Collection
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TypeAlias
 
@@ -18,40 +17,41 @@ from failover.model.reasons import Refusal
 from failover.model.step_names import steps_name
 from failover.model.steps import ChangeRecordsStep, ChangeStep, ConditionStep, Step, WaitStep, is_change
 from failover.model.time import exponential_backoff_s
+from failover.model.values import value_type
 
 BACK_OFF_FIRST_S = 0.25
 BACK_OFF_MAX_S = 15.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Attempt:
     """Make the step's change: read the cluster or zone, check the safety rules, journal the intent, send, journal the effect."""
 
     step: ChangeStep
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReadBack:
     """Read the cluster or zone to find out whether a change with an unknown result was applied."""
 
     step: ChangeStep
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Observe:
     """Check whether what the step waits for has happened."""
 
     step: ConditionStep | ChangeRecordsStep
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class FinishWait:
     """A wait for a given time is over."""
 
     step: WaitStep
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class FailStep:
     """The step cannot be done, for this reason."""
 
@@ -59,7 +59,7 @@ class FailStep:
     refusal: Refusal
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CloseRun:
     """The run is over."""
 
@@ -70,7 +70,7 @@ class CloseRun:
 Action: TypeAlias = Attempt | ReadBack | Observe | FinishWait | FailStep | CloseRun
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Agenda:
     """The actions that are possible now, and the time to ask again if nothing else happens (None: no such time)."""
 

@@ -5,7 +5,6 @@ that start fails and certainly had no effect, this module adds a step that scale
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 
 from failover.execution.runs.fold import may_have_applied
 from failover.execution.runs.step_gate import RESTART, is_writer_restart, lost_clusters
@@ -15,6 +14,7 @@ from failover.model.journal import Run, StepProgress, StepState
 from failover.model.plan import ApplicationPlan, Placement, Plan
 from failover.model.policy import WorkloadRef
 from failover.model.steps import Phase, ScaleField, ScaleStep
+from failover.model.values import replace
 
 
 def with_restarts(run: Run) -> Plan | None:

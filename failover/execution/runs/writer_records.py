@@ -4,7 +4,6 @@ For example, an evacuation of `east` promotes the standby in `west`. The record 
 `deposed` (replaced primaries that have not rejoined as standbys) and in `homes` (where a failback returns the primary).
 """
 
-from dataclasses import replace
 from datetime import datetime
 
 from failover.model.changes import DatabaseChange
@@ -19,6 +18,7 @@ from failover.model.ids import ClusterName, DatabaseName
 from failover.model.journal import IntentRecorded, MemberRejoined, Run, StepDone
 from failover.model.plan import RunKind
 from failover.model.replication import DeposedWriter, WriterRecord
+from failover.model.values import replace
 
 WriterRecords = dict[DatabaseName, WriterRecord]
 

@@ -6,7 +6,6 @@ from the injected clock.
 """
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import replace
 from typing import Any, TypeVar
 
 from failover.kube.apply.client import ObjectClient
@@ -52,6 +51,7 @@ from failover.model.objects import (
 from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.steps import ScaleField
+from failover.model.values import replace
 
 T = TypeVar("T")
 

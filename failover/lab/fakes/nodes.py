@@ -4,14 +4,14 @@ sees.
 
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from failover.model.inventory import NodeState
 from failover.model.policy import WorkloadRef
 from failover.model.resources import CPU, Resources, total
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class NodeReport:
     """The state of the nodes after placing all wanted replicas. `requested`: the total requests of those replicas, whether they
     fit or not.

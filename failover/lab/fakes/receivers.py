@@ -10,9 +10,10 @@ from dataclasses import dataclass, field
 from failover.model.errors import OutcomeUnknown, TargetError, Unavailable
 from failover.model.notifier import Message, MessageEvent, Notifier
 from failover.model.ports import Clock
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReceivedPage:
     """A delivered message. `notified`: the message opened a new alert key, so a pager woke somebody. `at`: monotonic seconds."""
 

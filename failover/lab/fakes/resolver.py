@@ -2,7 +2,6 @@
 
 import zlib
 from collections.abc import Iterable
-from dataclasses import replace
 from random import Random
 
 from failover.lab.fakes.zone import ZoneWorld
@@ -10,6 +9,7 @@ from failover.model.addresses import is_address
 from failover.model.observation import ProbeDefinition, ProbeResult
 from failover.model.policy import ClusterEntry
 from failover.model.records import RecordType
+from failover.model.values import replace
 from failover.probes.by_name import AddressedRequest, NameClient, Resolution
 
 HOST_TTL_S = 60.0

@@ -7,7 +7,6 @@ The choice follows "How Amazon Route 53 chooses records when health checking is 
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 
 from failover.dnszones.steering.baseline_txt import parse_baselines, txt_values
 from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRecord
@@ -15,6 +14,7 @@ from failover.dnszones.steering.steered_sets import Steering, steered_set
 from failover.dnszones.steering.switching import records_after_change
 from failover.model.members import Fallback, Routing
 from failover.model.records import RecordChange, RecordSet
+from failover.model.values import value_type
 
 OFF_CHECK = "always-fails"
 """The health check that `dns prepare` has created."""
@@ -28,7 +28,7 @@ def all_healthy(record: RoutingRecord) -> bool:
     return True
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RoutedName:
     """A DNS name with routing records. `remembered`: the values of failover's TXT record; empty if the zone has no such record."""
 

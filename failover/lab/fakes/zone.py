@@ -9,7 +9,7 @@ holds "steered" DNS names, whose routing records (such as weighted ones) another
 import asyncio
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from failover.dnszones.change_rules import refuse_unsafe_change
@@ -40,6 +40,7 @@ from failover.model.records import (
     ZoneChange,
     ZoneState,
 )
+from failover.model.values import replace, value_type
 from failover.model.zones import Zone
 
 TSIG_FUDGE_S = 300.0
@@ -47,7 +48,7 @@ TSIG_FUDGE_S = 300.0
 RecordKey = tuple[str, str]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Version:
     """One version of the zone, served by the primary since `since_mono`. `routed`: the names with routing records."""
 
