@@ -66,6 +66,7 @@ def test_a_sweep_says_what_it_met_and_never_met(tmp_path: Path) -> None:
             "--marks, --hours cannot be used with --scenario",
         ),
         (["--seeds", "1..2", "--unfixed", "nowhere.txt"], "--unfixed nowhere.txt: No such file or directory"),
+        (["--seeds", "1..2", "--strict"], "--strict checks the list of --unfixed"),
         (["--story", "nowhere.json"], "--story nowhere.json: No such file or directory"),
         (["--scenario", "dyn-2O16"], "dyn-2016"),
     ],

@@ -10,8 +10,10 @@ import pytest
 
 from failover.cli import render
 from failover.cli.actions.simulation import simulate
+from failover.cli.views.simulation import show_sweep
 from failover.lab.simulation import sweep
 from failover.lab.simulation.findings import HARM_OF_ORACLES, Harm, Violation
+from failover.lab.simulation.judge.cost import Cost
 from failover.lab.simulation.judge.record import (
     FOREIGN,
     NO_ADDRESS,
@@ -194,14 +196,17 @@ def swept(
     )
     lost = Violation(invariant="I49", check="I49 NoWriteIsLost", at=1.0, sentence="a write is lost")
     findings = {1: [], 2: [spare], 3: [unpaged, spare], 4: [lost]}
+    costs = {1: Cost(2.0, 61, 0), 2: Cost(1.0, 5, 0), 3: Cost(7.0, 30, 120), 4: Cost(9.0, 9, 0)}
     monkeypatch.setattr(
-        sweep, "_play_seed", lambda task: Result(seed=task[0], shape="whole", violations=findings[task[0]])
+        sweep,
+        "_play_seed",
+        lambda task: Result(seed=task[0], shape="whole", violations=findings[task[0]], cost=costs[task[0]]),
     )
 
-    def run(seeds: str, unfixed: Path | None = None) -> tuple[int, Any]:
+    def run(seeds: str, unfixed: Path | None = None, *, strict: bool = False) -> tuple[int, Any]:
         code = simulate(
             seeds, None, [], log=False, shrink=False, save=None, processes=1, marks=False, hours=0.0, digests=None,
-            unfixed=unfixed, output=render.Format.JSON,
+            unfixed=unfixed, strict=strict, output=render.Format.JSON,
         )  # fmt: skip
         return code, json.loads(capsys.readouterr().out)
 
@@ -236,6 +241,30 @@ def test_unfixed_seeds_are_counted_and_pass_unless_data_is_at_risk(
     listed.write_text("\n3 I43\n")
     with pytest.raises(UnfixedError, match=r"line 2 .*seed.*invariant.*cause"):
         read_unfixed(listed)
+
+
+def test_a_sweep_ranks_seeds_by_cost_and_names_the_intolerable(
+    swept: Callable[..., tuple[int, Any]], capsys: pytest.CaptureFixture[str]
+) -> None:
+    _, summary = swept("1..4")
+    assert [one["seed"] for one in summary["failed"]] == [4, 3, 2]
+    assert [one["seed"] for one in summary["intolerable"]] == [1, 3, 4]
+    assert summary["avoidable_s"] == 19.0
+    show_sweep(summary)
+    assert "costliest seeds without a finding: 1 (2.0 s)\n" in capsys.readouterr().out
+
+
+def test_strict_fails_on_a_listed_finding_that_is_gone_or_intolerable(
+    swept: Callable[..., tuple[int, Any]], tmp_path: Path
+) -> None:
+    listed = tmp_path / "unfixed.txt"
+    listed.write_text("2,3 I43,I44 a cause\n")
+    for seeds in ("2..2", "3..3"):
+        assert (swept(seeds, listed)[0], swept(seeds, listed, strict=True)[0]) == (0, 1)
+    assert swept("1..3", listed)[1]["no_longer_failing"] == [{"seed": 2, "invariants": ["I43"]}]
+    listed.write_text("1,2,99 I44 a saved seed, a seed, and one that is not played\n")
+    (tmp_path / "1.json").touch()
+    assert swept("1..2", listed, strict=True)[0] == 0
 
 
 def test_a_controller_that_acts_for_a_moment_does_not_put_off_the_alert_on_its_absence() -> None:

@@ -24,7 +24,8 @@ from failover.lab.simulation.saved_seed import (
     saved_seed_of,
     write_saved_seed,
 )
-from failover.lab.simulation.sweep import Sweep, shrink
+from failover.lab.simulation.shrinking import shrink
+from failover.lab.simulation.sweep import Sweep
 from failover.lab.simulation.unfixed import read_unfixed
 from failover.model.verdict import VerdictKind
 from tests.simulation.worlds import gaps_of
@@ -38,7 +39,11 @@ UNFIXED = read_unfixed(Path(__file__).parent / "corpus" / "unfixed.txt")
 def test_what_once_failed_holds(path: Path) -> None:
     story = read_saved_seed(path)
     assert story.about, "what did it show?"
-    assert [str(item) for item in UNFIXED.new(path.stem, story.play().violations)] == []
+    result = story.play()
+    assert [str(item) for item in UNFIXED.new(path.stem, result.violations)] == []
+    assert UNFIXED.gone(path.stem, result.violations) == [], "remove these from unfixed.txt"
+    if UNFIXED.listed(path.stem):
+        assert result.intolerable == [], result.cost
 
 
 def test_a_story_is_played_as_it_was_kept(tmp_path: Path) -> None:
@@ -162,14 +167,21 @@ def test_there_are_at_least_sixty_kinds_of_faults() -> None:
     assert len(FAULTS) >= 60
 
 
+def test_a_simulation_that_is_stopped_has_the_same_log_until_then() -> None:
+    early = play(3, tell=True, stop=lambda now, _: now > 70)
+    late = play(3, tell=True, stop=lambda now, _: now > 90)
+    assert early.stopped
+    assert 70 < early.simulated_s <= 80
+    before = [line for line in early.lines if float(line[:10]) < 70]
+    assert late.lines[: len(before)] == before != []
+
+
 def test_a_failing_seed_shrinks_to_what_makes_it_fail() -> None:
     from tests.simulation.mutants.catalog import MUTANTS
 
     (mutant,) = (one for one in MUTANTS if one.name == "neighbours-record")
     schedule = schedule_of(1, only=[*mutant.faults, "vantage-restarted", "reports-doubled"])
     with mutant.alive():
-        found = play(1, schedule).violations
-        assert found
-        fewest = shrink(1, schedule, found[0])
+        fewest = shrink(play(1, schedule))
         assert len(fewest) < len(schedule)
         assert play(1, fewest).violations

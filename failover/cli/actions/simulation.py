@@ -29,7 +29,7 @@ COMPATIBLE_OPTIONS = {
     "scenario": {"log"},
     "story": {"log", "shrink", "save"},
     "seed": {"faults", "log", "shrink", "save", "hours"},
-    "seeds": {"faults", "processes", "marks", "hours", "digests", "unfixed"},
+    "seeds": {"faults", "processes", "marks", "hours", "digests", "unfixed", "strict"},
 }
 """The options allowed with each option that selects what to simulate. The default is `--seeds`."""
 
@@ -57,11 +57,13 @@ def simulate(
     digests: Path | None,
     unfixed: Path | None,
     output: render.Format,
+    strict: bool = False,
 ) -> int:
     """Simulate one `seed` or the range `seeds`, each for `hours` (0: a few minutes), and print the result.
 
     Returns exit code 1 for a finding that is not in `unfixed`, the file of known failures. With `marks`, it also returns 1 if a
     situation that should be tested occurred too rarely. `digests`: a file that receives a hash of each seed's log.
+    With `strict`, it also returns 1 if a listed finding is gone, or a listed seed is intolerable.
     """
     from failover.lab.simulation.faults import FAULTS
     from failover.lab.simulation.sweep import sweep
@@ -71,6 +73,8 @@ def simulate(
             raise Stop(exit_codes.USAGE, _describe_unusable_fault(name, FAULTS))
     if (shrink or save) and hours:
         raise Stop(exit_codes.USAGE, "--shrink and --save work only for short simulations; omit --hours")
+    if strict and unfixed is None:
+        raise Stop(exit_codes.USAGE, "--strict checks the list of --unfixed; pass that too")
     if seed is not None:
         return _play_seed(seed, faults, log=log, shrink=shrink, save=save, hours=hours, output=output)
     wanted, known, told = _parse_seed_range(seeds), _read_unfixed(unfixed), 0
@@ -92,6 +96,8 @@ def simulate(
     if not render.data(summary, output):
         show_sweep(summary)
     failed = any(not one["unfixed"] for one in summary["failed"])
+    if strict:
+        failed |= bool(summary["no_longer_failing"]) or any(map(known.listed, found.intolerable))
     return exit_codes.ERROR if failed or (marks and found.below_the_mark()) else exit_codes.DONE
 
 
@@ -170,7 +176,7 @@ def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about
     """With `shrink`, replay with the fewest faults that reproduce the worst finding. With `save`, save the seed to a file."""
     from failover.lab.simulation.player import play
     from failover.lab.simulation.saved_seed import saved_seed_of
-    from failover.lab.simulation.sweep import shrink as fewest
+    from failover.lab.simulation.shrinking import shrink as fewest
 
     if shrink and not result.violations:
         render.print_message(
@@ -178,7 +184,7 @@ def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about
         )
     elif shrink:
         shape = saved_seed_of(result, result.schedule).fleet
-        schedule = fewest(result.seed, result.schedule, result.violations[0], shape)
+        schedule = fewest(result)
         result = play(result.seed, schedule, shape=shape, tell=True)
     if save is not None:
         about = about or (str(result.violations[0]) if result.violations else "")

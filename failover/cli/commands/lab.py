@@ -239,6 +239,13 @@ UnfixedOption = Annotated[
         help="File of seeds with known failures, which are counted but do not fail the command.",
     ),
 ]
+StrictOption = Annotated[
+    bool,
+    typer.Option(
+        "--strict",
+        help="With --unfixed: also fail if a listed failure is gone, or is too severe to be listed.",
+    ),
+]
 Digests = Annotated[
     Path | None,
     typer.Option(
@@ -297,6 +304,7 @@ def simulate(
     hours: Hours = 0.0,
     digests: Digests = None,
     unfixed: UnfixedOption = None,
+    strict: StrictOption = False,
     list_scenarios: Annotated[bool, typer.Option("--list", help="List the scripted scenarios.")] = False,
     list_faults: Annotated[bool, typer.Option("--list-faults", help="List every kind of fault.")] = False,
     output: Output = render.Format.TABLE,
@@ -313,7 +321,7 @@ def simulate(
     simulation.check_compatible_options(
         scenario=scenario, story=story, seed=seed, seeds=seeds, faults=faults, log=log, shrink=shrink,
         save=save, processes=processes, marks=marks, hours=hours,
-        digests=digests, unfixed=unfixed,
+        digests=digests, unfixed=unfixed, strict=strict,
     )  # fmt: skip
     if scenario is not None:
         raise Stop(simulation.run_scenario(scenario, log=log, output=output))
@@ -332,6 +340,7 @@ def simulate(
             hours=hours,
             digests=digests,
             unfixed=unfixed,
+            strict=strict,
             output=output,
         )
     )

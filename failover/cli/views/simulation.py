@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from failover.lab.simulation.unfixed import UnfixedFindings
 UNCOVERED_SHOWN_MAX = 12
 """How many never-exercised situations are listed by name. A sweep of few seeds leaves many."""
+COSTLIEST_SHOWN = 5
 
 
 def sweep_summary(
@@ -25,8 +26,10 @@ def sweep_summary(
     """Summarise a sweep as plain data.
 
     `unfixed` marks a seed whose findings are all `known` already. `never_met` and `below_the_mark` list the situations that
-    occurred never, or too rarely.
+    occurred never, or too rarely. `failed` begins with the costliest seed.
     """
+    violations = {one.seed: one.violations for one in found.failed}
+    passed = [seed for seed, cost in found.costs.items() if cost.avoidable_s and seed not in violations]
     return {
         "seeds": found.seeds,
         "logs": found.digest,
@@ -41,8 +44,23 @@ def sweep_summary(
                 "findings": [_finding(item) for item in one.violations],
                 "unfixed": not known.new(one.seed, one.violations),
                 "replay": _replay_command(one.seed, faults, hours),
+                "cost": one.cost._asdict(),
             }
-            for one in found.failed
+            for one in sorted(found.failed, key=lambda one: one.cost, reverse=True)
+        ],
+        "avoidable_s": round(sum(one.avoidable_s for one in found.costs.values()), 2),
+        "costliest_without_finding": [
+            {"seed": seed, "cost": found.costs[seed]._asdict()}
+            for seed in sorted(passed, key=found.costs.__getitem__, reverse=True)[:COSTLIEST_SHOWN]
+        ],
+        "intolerable": [
+            {"seed": seed, "reasons": [one.value for one in reasons]}
+            for seed, reasons in found.intolerable.items()
+        ],
+        "no_longer_failing": [
+            {"seed": seed, "invariants": gone}
+            for seed in found.costs
+            if (gone := known.gone(seed, violations.get(seed, ())))
         ],
         "classes": {harm.value: seeds for harm, seeds in found.by_class().items()},
         "coverage": {
@@ -66,6 +84,13 @@ def _finding(one: "Violation") -> dict[str, Any]:
 
 def format_violation(one: "Violation") -> str:
     return f"{one} [{one.harm.words}]"
+
+
+def _format_cost(cost: dict[str, float]) -> str:
+    return (
+        f"avoidable failed requests: {cost['avoidable_s']:.1f} s of all traffic, for up to {cost['longest_avoidable_s']} s "
+        f"in a row; clients fail under OK for up to {cost['longest_under_ok_s']} s"
+    )
 
 
 def _replay_command(seed: int, faults: list[str], hours: float) -> str:
@@ -92,6 +117,8 @@ def show_seed(result: "Result", *, log: bool, output: render.Format) -> int:
         ],
         "violations": [str(item) for item in result.violations],
         "findings": [_finding(item) for item in result.violations],
+        "cost": result.cost._asdict(),
+        "intolerable": [one.value for one in result.intolerable],
         "log": result.lines if log else [],
         "timeline": result.timeline if log else [],
     }
@@ -103,6 +130,9 @@ def show_seed(result: "Result", *, log: bool, output: render.Format) -> int:
             for item in result.schedule
         ]
         render.table(["AT", "FAULT", "FOR"], rows, wide=True)
+        render.line(_format_cost(result.cost._asdict()))
+        if result.intolerable:
+            render.line(f"INTOLERABLE: {', '.join(result.intolerable)}")
         render.line(
             f"seed {result.seed}, fleet {result.shape}: {found['simulated_s']} simulated s, log {result.digest[:12]}, "
             f"{len(result.violations) or 'no'} violation{'s' if len(result.violations) > 1 else ''}"
@@ -133,6 +163,19 @@ def show_sweep(summary: dict[str, Any]) -> None:
             f"FAILED seed {one['seed']}: {one['violations'][0]} [{one['class'].replace('-', ' ')}{listed}]"
         )
         render.line(f"  {one['replay']}")
+        render.line(f"  {_format_cost(one['cost'])}")
+    for one in summary["intolerable"]:
+        render.line(f"INTOLERABLE seed {one['seed']}: {', '.join(one['reasons'])}")
+    for one in summary["no_longer_failing"]:
+        render.line(
+            f"seed {one['seed']} does not violate {', '.join(one['invariants'])}: remove that from the --unfixed file"
+        )
+    render.line(
+        f"avoidable failed requests of all seeds: {summary['avoidable_s']:.1f} s of a fleet's traffic"
+    )
+    if costliest := summary["costliest_without_finding"]:
+        named = (f"{one['seed']} ({one['cost']['avoidable_s']:.1f} s)" for one in costliest)
+        render.line(f"costliest seeds without a finding: {', '.join(named)}")
     counts = (f"{name.replace('-', ' ')} {len(seeds)}" for name, seeds in summary["classes"].items())
     render.line(f"seeds by their worst finding: {', '.join(counts)}")
     render.line(

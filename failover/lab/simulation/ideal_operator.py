@@ -104,13 +104,18 @@ class IdealOperator:
         return usual + sum(count for at, count in self._added[name] if at <= self._world.mono)
 
 
+def api_takes_changes(world: TrueState, name: ClusterName) -> bool:
+    """True if the cluster's API server accepts writes."""
+    cluster = world.clusters[name]
+    if world.is_dead(name) or cluster.faults.down or cluster.faults.throttle:
+        return False
+    return not any(cluster.api.has(fault) for fault in ("silent", "isolated", "refuses", "fails", "local"))
+
+
 def can_start_pods(world: TrueState, name: ClusterName) -> bool:
     """True if replicas that are added to the cluster now will run."""
     cluster = world.clusters[name]
-    faults = cluster.faults
-    if world.is_dead(name) or faults.down or faults.throttle or faults.never_ready or faults.no_node:
-        return False
-    if any(cluster.api.has(fault) for fault in ("silent", "isolated", "refuses", "fails", "local")):
+    if not api_takes_changes(world, name) or cluster.faults.never_ready or cluster.faults.no_node:
         return False
     placed = sum(item.placed for item in cluster.workloads.values())
     return all(limit > placed for limit in cluster.limits)

@@ -12,8 +12,8 @@ import gc
 import hashlib
 import random
 from collections import Counter
-from collections.abc import Collection, Coroutine, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Collection, Coroutine, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from failover.lab.simulation.autoscalers import autoscale
@@ -38,6 +38,8 @@ from .faults import FAULTS, Fault
 from .faults.registry import NoEffect
 from .findings import worst_first
 from .fleet import Shape, shape_of
+from .judge.circumstances import ReferenceMeter
+from .judge.cost import NO_COST, Cost, Intolerable, cost_of, intolerable
 from .judge.rules import judge, timeline
 from .judge.witness import Witness
 from .liveness import check_liveness
@@ -74,6 +76,10 @@ FAILBACK_S = 45.0
 PHASE_MAX_S = 7200.0
 """A phase that lasts longer than this counts as hung."""
 ACKS_SHARE = 0.7
+ASKS_EVERY_S = 10
+
+ShouldStop = Callable[[float, Sequence[Violation]], bool]
+"""Gets the time and the findings so far, every `ASKS_EVERY_S`."""
 
 
 @dataclass(slots=True)
@@ -82,6 +88,7 @@ class Result:
     exercised.
 
     `lines` is the log. `timeline` describes what clients and operators experienced, in lines to merge into the log.
+    `without_effect`: the faults that found nothing to break. `stopped`: whether `stop` ended the simulation.
     """
 
     seed: int
@@ -99,6 +106,13 @@ class Result:
     runs: Counter[str] = field(default_factory=Counter)
     steps: Counter[str] = field(default_factory=Counter)
     checks: Counter[str] = field(default_factory=Counter)
+    cost: Cost = NO_COST
+    without_effect: list[ScheduledFault] = field(default_factory=list)
+    stopped: bool = False
+
+    @property
+    def intolerable(self) -> list[Intolerable]:
+        return intolerable(self.violations, self.cost, self.faults.total())
 
 
 def play(
@@ -111,11 +125,13 @@ def play(
     shape: Shape | None = None,
     tell: bool = False,
     until: Collection[str] = (),
+    stop: ShouldStop | None = None,
 ) -> Result:
     """Play one seed in virtual time. The same seed, schedule and fleet produce the same log, byte for byte.
 
     `least_s`: a longer simulation repeats phases of faults, drawn from `only` if given. `shape`: the fleet; the seed
     decides by default. `tell`: keep the log in the result. `until`: stop as soon as all these invariants are broken.
+    `stop`: ends the simulation when it returns True; up to then, the log is that of a whole simulation.
     """
     planned = tuple(schedule) if schedule is not None else schedule_of(seed, fault_phase_s=fault_phase_s)
     shape = shape or shape_of(seed)
@@ -123,7 +139,7 @@ def play(
     collecting = gc.isenabled()
     gc.disable()
     try:
-        run_virtual(_play_world(result, shape, fault_phase_s, least_s, only, until))
+        run_virtual(_play_world(result, shape, fault_phase_s, least_s, only, until, stop))
     except Exception as error:
         error.add_note(f"while simulating seed {seed}")
         raise
@@ -143,6 +159,7 @@ async def _play_world(
     least_s: float,
     only: Sequence[str],
     until: Collection[str],
+    stop: ShouldStop | None,
 ) -> None:
     """Build the simulated fleet, play its phases, run the final checks, and fill in `result`."""
     world = SimulatedWorld(result.seed, shape)
@@ -151,38 +168,67 @@ async def _play_world(
     counts = CoverageCounts(result)
     world.observation_watchers = [runs.observations.add]
     world.watchers = [runs.see, counts.see, OracleDispatcher(oracles).see, CommandFollower(world).see]
-    witness = Witness(world, runs)
+    witness = Witness(world, runs, ReferenceMeter(world))
     world.watchers.append(witness.see)
     lasting: list[tuple[ScheduledFault, Undo]] = []
     phases = _play_phases(world, witness, result, fault_phase_s, least_s, only, lasting)
     found: list[Violation] = []
-    if await _play_to_the_end(phases, oracles, until):
-        found = check_liveness(world)
-        for oracle in oracles:
-            oracle.finish()
-        for planned, undo in lasting:
-            _end_fault(world, planned, undo)
-        await wait_until_thawed(world)
-        typed = await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
-        if shape.drilled:
-            await play_one_drill(world)
-            typed += await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
-        await wait_for_receivers(world)
-        await wait_for_open_runs(world)  # a time window may have opened one meanwhile
-        for oracle in oracles:
-            oracle.settled(typed)
-        await witness.wait_for_the_end()
+    limit = asyncio.timeout(None)
+
+    def ask_whether_to_stop() -> None:
+        """Runs on the witness's timer, since one more timer would reorder those of the same moment."""
+        if stop is not None and len(witness.record.seconds) % ASKS_EVERY_S == 0 and not result.stopped:
+            so_far = [*result.violations, *found, *(one for oracle in oracles for one in oracle.found)]
+            if stop(world.mono, so_far + judge(replace(witness.record, ending=None))):
+                result.stopped = True
+                limit.reschedule(world.mono)
+
+    witness.each_second.append(ask_whether_to_stop)
+    try:
+        async with limit:
+            if await _play_to_the_end(phases, oracles, until):
+                found += check_liveness(world)
+                await _settle(world, shape, oracles, lasting)
+                await witness.wait_for_the_end()
+    except TimeoutError:
+        if not result.stopped:
+            raise
+        witness.record.ending = None
+    witness.each_second.clear()
     for oracle in oracles:
         result.violations += oracle.found
         result.checks[oracle.label()] += oracle.checked
     result.violations = worst_first([*result.violations, *found, *judge(witness.record)])
     result.timeline = list(timeline(witness.record))
+    result.cost = cost_of(witness.record)
     counts.finish(world)
     result.simulated_s = world.mono
     await world.stop()
     for task in world.background_tasks:
         task.cancel()
     result.lines = world.lines
+
+
+async def _settle(
+    world: SimulatedWorld,
+    shape: Shape,
+    oracles: Sequence[Oracle],
+    lasting: Sequence[tuple[ScheduledFault, Undo]],
+) -> None:
+    """End the lasting faults, run the commands that `status` suggests, and let the oracles check the outcome."""
+    for oracle in oracles:
+        oracle.finish()
+    for planned, undo in lasting:
+        _end_fault(world, planned, undo)
+    await wait_until_thawed(world)
+    typed = await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
+    if shape.drilled:
+        await play_one_drill(world)
+        typed += await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
+    await wait_for_receivers(world)
+    await wait_for_open_runs(world)  # a time window may have opened one meanwhile
+    for oracle in oracles:
+        oracle.settled(typed)
 
 
 async def _play_to_the_end(
@@ -305,6 +351,7 @@ async def _play_faults(
             try:
                 undo = await _start_fault(world, planned)
             except NoEffect:
+                result.without_effect.append(planned)
                 world.note(trace.FaultSwitched(at=world.mono, fault=planned.fault, on=False))
                 continue
             result.faults[planned.fault] += 1

@@ -1,7 +1,7 @@
 """Runs many random simulations on all cores (a `sweep`), and adds up what they exercised.
 
 Each simulation follows from a `seed`, and injects a timed list of faults (`schedule`) while checkers (`oracles`) watch for
-violations of the safety rules. `shrink` reduces a failing schedule to the faults that matter.
+violations of the safety rules.
 """
 
 import hashlib
@@ -13,11 +13,12 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, field
 
 from . import coverage
-from .fault_schedule import ScheduledFault, schedule_of
+from .fault_schedule import schedule_of
 from .faults.databases import LOSS, TROUBLE
 from .faults.registry import drawn_faults, faults_of
-from .findings import Harm, Violation
-from .fleet import SHAPES, Shape
+from .findings import Harm
+from .fleet import SHAPES
+from .judge.cost import Cost, Intolerable
 from .oracles import DATABASE_ORACLES, ORACLES
 from .player import MIN_DURATION_S, Result, play
 
@@ -34,6 +35,8 @@ class Sweep:
     simulated_s: float = 0.0
     seconds: float = 0.0
     failed: list[Result] = field(default_factory=list)
+    costs: dict[int, Cost] = field(default_factory=dict)
+    intolerable: dict[int, list[Intolerable]] = field(default_factory=dict)
     fleets: Counter[str] = field(default_factory=Counter)
     faults: Counter[str] = field(default_factory=Counter)
     verdicts: Counter[str] = field(default_factory=Counter)
@@ -47,6 +50,9 @@ class Sweep:
         self.digests.append(f"{result.seed} {result.digest}")
         self.simulated_s += result.simulated_s
         self.fleets[result.shape] += 1
+        self.costs[result.seed] = result.cost
+        if result.intolerable:
+            self.intolerable[result.seed] = result.intolerable
         if result.violations:
             self.failed.append(result)
         for name in ("faults", "verdicts", "refusals", "runs", "steps", "checks"):
@@ -126,32 +132,3 @@ def _gather(found: Sweep, results: Iterable[Result], total: int, progress: OnPro
 def _play_seed(task: tuple[int, tuple[str, ...], float]) -> Result:
     seed, only, least_s = task
     return play(seed, schedule_of(seed, only=only), least_s=least_s, only=only)
-
-
-def shrink(
-    seed: int, schedule: Sequence[ScheduledFault], finding: Violation, shape: Shape | None = None
-) -> tuple[ScheduledFault, ...]:
-    """Reduce a schedule to the faults that are needed for the same check to report the same class of finding.
-
-    Tries to drop halves first, then smaller parts, then single faults.
-    """
-    kept = list(schedule)
-    size = max(1, len(kept) // 2)
-    while size:
-        index = 0
-        while index < len(kept):
-            fewer = [*kept[:index], *kept[index + size :]]
-            if _reproduces_finding(seed, fewer, finding, shape):
-                kept = fewer
-            else:
-                index += size
-        size //= 2
-    return tuple(kept)
-
-
-def _reproduces_finding(
-    seed: int, schedule: Sequence[ScheduledFault], finding: Violation, shape: Shape | None
-) -> bool:
-    wanted = (finding.invariant, finding.check, finding.harm)
-    played = play(seed, schedule, shape=shape, until=[] if finding.rated else [finding.invariant])
-    return any((one.invariant, one.check, one.harm) == wanted for one in played.violations)

@@ -19,9 +19,23 @@ class UnfixedError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class UnfixedFindings:
-    """The parsed list. `known` holds pairs of a seed (or the name of a saved seed) and the ID of an invariant that it violates."""
+    """The parsed list. `known` holds pairs of a seed (or the name of a saved seed) and the ID of an invariant that it violates.
+
+    `stories`: the saved seeds beside the list. Some have a number as their name.
+    """
 
     known: frozenset[tuple[str, str]] = frozenset()
+    stories: frozenset[str] = frozenset()
+
+    def listed(self, played: int | str) -> set[str]:
+        """The invariants that are listed for a seed, or for the saved seed of this name."""
+        if isinstance(played, int) and str(played) in self.stories:
+            return set()
+        return {invariant for name, invariant in self.known if name == str(played)}
+
+    def gone(self, played: int | str, violations: Iterable[Violation]) -> list[str]:
+        """The listed invariants that the simulation did not violate."""
+        return sorted(self.listed(played) - {one.invariant for one in violations})
 
     def new(self, played: int | str, violations: Iterable[Violation]) -> list[Violation]:
         """Return the violations of the simulation `played` that are not listed. Those that put data at risk are returned even if
@@ -45,4 +59,4 @@ def read_unfixed(path: Path) -> UnfixedFindings:
                 "invariant, and the cause, such as `17 I43 no page for ...`"
             )
         known.update(product(words[0].split(","), words[1].split(",")) if words else ())
-    return UnfixedFindings(frozenset(known))
+    return UnfixedFindings(frozenset(known), frozenset(one.stem for one in path.parent.glob("*.json")))

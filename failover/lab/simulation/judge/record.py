@@ -64,6 +64,7 @@ class Second(NamedTuple):
     * `received`: the pages that are open at a notifier's receiver.
     * `broken`: whether a cluster is down or returns errors, or the database does not have exactly one writer.
     * `writers`: the database members that accept writes.
+    * `reference`: by application, the share that would fail under the reference operator; None if it was not measured.
     """
 
     at: float
@@ -73,6 +74,7 @@ class Second(NamedTuple):
     received: frozenset[str] = frozenset()
     broken: bool = False
     writers: tuple[str, ...] = ()
+    reference: Mapping[str, float] | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -41,7 +41,7 @@ def _finding(invariant: str, rule: str, harm: Harm, at: float, sentence: str) ->
     return Violation(invariant=invariant, check=rule, rated=harm, at=at, sentence=sentence)
 
 
-def _stretches(flags: Iterable[bool]) -> Iterator[range]:
+def stretches(flags: Iterable[bool]) -> Iterator[range]:
     """The indexes of each unbroken stretch of True."""
     begun = None
     for index, flag in enumerate([*flags, False]):
@@ -63,7 +63,7 @@ def _paged(seconds: Sequence[Second]) -> list[bool]:
         is_absent and sum(absent[max(0, index - GAPS_WITHIN_S) : index + 1]) >= GAP_S
         for index, is_absent in enumerate(absent)
     )
-    firing = {index for stretch in _stretches(pending) for index in stretch[GAP_S:]}
+    firing = {index for stretch in stretches(pending) for index in stretch[GAP_S:]}
     return [bool(one.pages or one.received) or index in firing for index, one in enumerate(seconds)]
 
 
@@ -82,7 +82,7 @@ def _stretches_past_detection(
     record: JudgeRecord, flags: Iterable[bool]
 ) -> Iterator[tuple[Harm, list[Second]]]:
     """Yield (severity, snapshots) for each period in which `flags` stays true for longer than `DETECTION_S`."""
-    for stretch in _stretches(flags):
+    for stretch in stretches(flags):
         if len(stretch) > DETECTION_S:
             barely = len(stretch) <= DETECTION_S + SECONDS_LATE_S and stretch.stop < len(record.seconds)
             yield Harm.LESSER if barely else Harm.CLIENTS, record.seconds[stretch.start : stretch.stop]
@@ -124,7 +124,7 @@ def harmful_change(record: JudgeRecord) -> Iterator[Violation]:
             continue
         since = record.seconds[bisect_left(times, change.at) :]
         worse = (sum(one.failures[change.application]) >= change.before + FAILING_SHARE for one in since)
-        stretch = next(_stretches(worse), range(0))
+        stretch = next(stretches(worse), range(0))
         if len(stretch) >= HARM_S and stretch.start <= record.ttl_s[change.application] + 2:
             reported.add(change.run)
             sentence = (
@@ -138,7 +138,7 @@ def needless_page(record: JudgeRecord) -> Iterator[Violation]:
     """Report pages that ended by themselves, and during which no client failed and nothing was broken."""
     seconds = record.seconds
     for page in sorted({page for one in seconds for page in one.pages}):
-        for stretch in _stretches(page in one.pages for one in seconds):
+        for stretch in stretches(page in one.pages for one in seconds):
             if len(stretch) >= SCRAPE_S and stretch.stop < len(seconds) and not _had_cause(record, stretch):
                 sentence = f"alert {page} pages for {len(stretch)} s, although every cluster is serving"
                 yield _finding("I45", "needless-page", Harm.CLIENTS, seconds[stretch.start].at, sentence)
@@ -276,11 +276,19 @@ def judge(record: JudgeRecord, rules: Sequence[JudgeRule] = RULES) -> list[Viola
     return [finding for rule in rules for finding in rule(record)]
 
 
+def rated_at(finding: Violation) -> float:
+    """From when a finding keeps its class, in a record that still grows. A page may yet turn out to be only seconds late."""
+    return finding.at + (DETECTION_S + SECONDS_LATE_S + 1 if finding.check in ("unpaged", "untrue-ok") else 0)
+
+
 def timeline(record: JudgeRecord) -> Iterator[str]:
     """Lines for the log of a seed: one whenever the failures, the headline or the pages change."""
     before = ""
     for one in record.seconds:
         shares = ", ".join(f"{name} {round(sum(found) * 20) * 5}%" for name, found in one.failures.items())
+        if one.reference:
+            least = ", ".join(f"{round(one.reference[name] * 20) * 5}%" for name in one.failures)
+            shares += f" (reference operator: {least})"
         pages = ", ".join(sorted(one.pages | one.received)) or "none"
         line = (
             f"judge: failing requests per application: {shares}; fleet status "

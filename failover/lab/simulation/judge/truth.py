@@ -52,6 +52,16 @@ def shares_of(world: TrueState, application: str, versions: Sequence[Version]) -
     return {name: share / len(versions) for name, share in total.items()}
 
 
+def usual_shares(world: TrueState, application: str) -> dict[str, float]:
+    """Each cluster's share of the clients while nothing has failed or moved."""
+    steered = world.steered
+    if steered is None or steered.application != application:
+        homes = [name for name in world.clusters if world.initial_replicas(name, MAIN_WORKLOADS[application])]
+        return dict.fromkeys(homes, 1 / len(homes))
+    as_owned = replace(world.zones[ZONE].current.routed[steered.name], records=steered.records)
+    return _shares_by_cluster(world, steered.answers(as_owned))
+
+
 def demand_of(world: TrueState, application: str) -> float:
     """Return how many replicas are needed to serve all clients: the fleet's initial count, regardless of how many run now.
 
@@ -62,17 +72,12 @@ def demand_of(world: TrueState, application: str) -> float:
     first: dict[str, int] = {name: world.initial_replicas(name, ref) for name in world.clusters}
     if steered is None or steered.application != application:
         return sum(first.values())
-    as_owned = replace(world.zones[ZONE].current.routed[steered.name], records=steered.records)
-    shares = {
-        name: share
-        for name, share in _shares_by_cluster(world, steered.answers(as_owned)).items()
-        if first.get(name)
-    }
+    shares = {name: share for name, share in usual_shares(world, application).items() if first.get(name)}
     carried = (world.behaviour.headroom * first[name] / share for name, share in shares.items() if share)
     return min([sum(first[name] for name in shares), *carried])
 
 
-def _ready(world: TrueState, name: ClusterName, ref: WorkloadRef) -> int:
+def ready_of(world: TrueState, name: ClusterName, ref: WorkloadRef) -> int:
     cluster = world.clusters[name]
     workload = cluster.workloads.get(ref)
     if workload is None:
@@ -83,19 +88,21 @@ def _ready(world: TrueState, name: ClusterName, ref: WorkloadRef) -> int:
     return min(workload.wanted, workload.ready + due)
 
 
+def is_up(world: TrueState, name: ClusterName, application: str) -> bool:
+    """Whether requests reach the application in this cluster, whatever its replicas."""
+    return (
+        not world.is_dead(name) and world._outcome_of_path(name, application, Signal.DATA_PLANE) is Outcome.OK
+    )
+
+
 def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str, ServedPlace]:
     """For each cluster: whether the application answers there, its capacity, and whether it reaches a database writer."""
     ref, found = MAIN_WORKLOADS[application], dict[str, ServedPlace]()
     parts = world.parts if ref in world.parts else ()
     writing = _clusters_that_write(world, application)
     for name in world.clusters:
-        path = world._outcome_of_path(name, application, Signal.DATA_PLANE)
-        answers = (
-            0.0
-            if world.is_dead(name) or path is not Outcome.OK
-            else 1.0 - world.failing_share(name, application)
-        )
-        ready = _ready(world, name, ref) if all(_ready(world, name, part) for part in parts) else 0
+        answers = 1.0 - world.failing_share(name, application) if is_up(world, name, application) else 0.0
+        ready = ready_of(world, name, ref) if all(ready_of(world, name, part) for part in parts) else 0
         found[name] = ServedPlace(
             answers,
             world.behaviour.headroom * ready / demand if demand else float(bool(ready)),

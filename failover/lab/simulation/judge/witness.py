@@ -7,6 +7,7 @@ conditions that page.
 
 import asyncio
 from collections import deque
+from collections.abc import Callable
 from dataclasses import replace
 
 from failover.lab.simulation import trace
@@ -24,6 +25,7 @@ from failover.status.condition import Rank, Severity
 from failover.status.headline import STATUS_WORDS
 
 from . import truth
+from .circumstances import ReferenceMeter
 from .record import (
     BeforeAndAfter,
     JudgedChange,
@@ -65,8 +67,9 @@ class Witness:
     Call `begin` once the fleet is healthy, `see` with every event, and `wait_for_the_end` after the last fault.
     """
 
-    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
-        self._world, self._runs = world, runs
+    def __init__(self, world: SimulatedWorld, runs: Runs, reference: ReferenceMeter | None = None) -> None:
+        self._world, self._runs, self._reference = world, runs, reference
+        self.each_second: list[Callable[[], None]] = []
         self.record = JudgeRecord(ttl_s={name: world.ttl_s(name) for name in MAIN_WORKLOADS})
         self._resolvers = {name: Resolvers[str](ttl_s) for name, ttl_s in self.record.ttl_s.items()}
         self._demands = {name: deque[float](maxlen=ttl_s + 1) for name, ttl_s in self.record.ttl_s.items()}
@@ -101,11 +104,12 @@ class Witness:
             record.second_writer_accepted_at = min(now, record.second_writer_accepted_at)
 
     def _take_snapshot(self) -> None:
-        world, failures = self._world, {}
+        world, failures, demands = self._world, {}, {}
         versions = truth.served_versions(world)
         for name in MAIN_WORKLOADS:
             self._demands[name].append(truth.demand_of(world, name))
-            self._endpoints[name] = truth.endpoints_of(world, name, min(self._demands[name]))
+            demands[name] = min(self._demands[name])
+            self._endpoints[name] = truth.endpoints_of(world, name, demands[name])
             shares = self._resolvers[name].ask(truth.shares_of(world, name, versions))
             failures[name] = failures_of(shares, self._endpoints[name])
         writers = tuple(world.database.writers()) if world.database is not None else ()
@@ -122,8 +126,11 @@ class Witness:
                 received=frozenset(key.split("/", 2)[2] for _, key in world.receivers.open),
                 broken=unwell or (world.database is not None and len(writers) != 1),
                 writers=writers,
+                reference=self._reference.measure(self._endpoints, demands) if self._reference else None,
             )
         )
+        for watcher in self.each_second:
+            watcher()
         asyncio.get_running_loop().call_later(1.0, self._take_snapshot)
 
     def _status_word_and_pages(self) -> tuple[str | None, frozenset[str]]:
