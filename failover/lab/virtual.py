@@ -141,7 +141,7 @@ class VirtualClock:
         mono, latest = self._loop.time(), self._latest
         if latest is not None and latest[0] == mono and latest[1] is self.wall_offset:
             return latest[2]
-        now = Now(mono=mono, wall=self._start + timedelta(seconds=mono) + self.wall_offset)
+        now = Now(mono=mono, wall=self._start + timedelta(0, mono) + self.wall_offset)
         self._latest = (mono, self.wall_offset, now)
         return now
 

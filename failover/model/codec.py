@@ -13,6 +13,7 @@ from dataclasses import MISSING, field, fields, is_dataclass
 from datetime import UTC, datetime, timedelta
 from enum import Enum
 from functools import cache
+from operator import call
 from typing import Any, TypeVar, Union, cast, get_args, get_origin, get_type_hints
 
 from msgspec import Struct, structs
@@ -214,6 +215,13 @@ def _fast_decoder(target: Any) -> Callable[[Any], Any]:
     if origin is tuple and arguments[1:] == (Ellipsis,):
         item = _fast_decoder(arguments[0])
         return lambda data: tuple(map(item, data)) if type(data) is list else _decode(target, data, "")
+    if origin is tuple:
+        items = [_fast_decoder(one) for one in arguments]
+        return lambda data: (
+            tuple(map(call, items, data))
+            if type(data) is list and len(data) == len(items)
+            else _decode(target, data, "")
+        )
     if origin in (dict, Mapping):
         item = _fast_decoder(arguments[1])
         return lambda data: {key: item(one) for key, one in data.items()}

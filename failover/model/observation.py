@@ -35,7 +35,7 @@ class Signal(StrEnum):
     BY_NAME = "N"
     CHECK = "A"
 
-    @property
+    @cached_property
     def is_for_checks(self) -> bool:
         return self is Signal.BY_NAME or self is Signal.CHECK
 
@@ -73,7 +73,7 @@ class Outcome(StrEnum):
     WRONG_ANSWER = "wrong-answer"
     LOCAL = "local"
 
-    @property
+    @cached_property
     def is_success(self) -> bool:
         return self is Outcome.OK
 
@@ -164,8 +164,8 @@ class ProbeDefinition:
         """
         cluster, application = self.subject.key
         if self.signal is Signal.CHECK:
-            return (f"{self.host}@{cluster}", application, self.signal.value)
-        return (self.by_name.name if self.by_name else cluster, application, self.signal.value)
+            return (f"{self.host}@{cluster}", application, str(self.signal))
+        return (self.by_name.name if self.by_name else cluster, application, str(self.signal))
 
     @property
     def name(self) -> str:
@@ -318,14 +318,26 @@ class VantageReport:
 
     def with_observations(self, observations: Sequence[Observation]) -> "VantageReport":
         """Return the report with these observations, each in the field for its kind."""
+        probes, checks, rechecks, bursts, by_name, kept = [], [], [], [], [], []
+        for one in observations:
+            if not one.signal.is_for_checks:
+                probes.append(one)
+            elif one.signal is Signal.CHECK and not (one.burst or one.recheck):
+                checks.append(one)
+            elif one.signal is Signal.BY_NAME and not one.kept:
+                by_name.append(one)
+            if one.recheck:
+                rechecks.append(one)
+            if one.burst:
+                bursts.append(one)
+            if one.kept:
+                kept.append(one)
         return replace(
             self,
-            observations=tuple(one for one in observations if not one.signal.is_for_checks),
-            checks=tuple(
-                one for one in observations if one.signal is Signal.CHECK and not (one.burst or one.recheck)
-            ),
-            rechecks=tuple(one for one in observations if one.recheck),
-            bursts=tuple(one for one in observations if one.burst),
-            by_name=tuple(one for one in observations if one.signal is Signal.BY_NAME and not one.kept),
-            kept=tuple(one for one in observations if one.kept),
+            observations=tuple(probes),
+            checks=tuple(checks),
+            rechecks=tuple(rechecks),
+            bursts=tuple(bursts),
+            by_name=tuple(by_name),
+            kept=tuple(kept),
         )

@@ -76,7 +76,7 @@ class RecordSet:
 
     @property
     def key(self) -> tuple[str, str]:
-        return (self.name, self.record_type.value)
+        return (self.name, str(self.record_type))
 
     @property
     def label(self) -> str:

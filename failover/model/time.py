@@ -18,7 +18,7 @@ class Now:
 
     def wall_of(self, mono: float) -> datetime:
         """The wall time at which the monotonic clock showed `mono`, by today's relation of the two."""
-        return self.wall - timedelta(seconds=self.mono - mono)
+        return self.wall - timedelta(0, self.mono - mono)
 
 
 def exponential_backoff_s(attempt: int, first_s: float, most_s: float) -> float:

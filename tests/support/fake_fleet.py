@@ -4,6 +4,7 @@ import asyncio
 import random
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import Any
 
 from failover.controller.app import Controller
@@ -175,8 +176,13 @@ class FakeFleet:
         runner.update(self.controller.in_force.probes.all, self.policy.generation)
         return runner
 
+    @cached_property
+    def _loop(self) -> asyncio.AbstractEventLoop:
+        """Cached, because `get_running_loop` makes a system call."""
+        return asyncio.get_running_loop()
+
     def _report(self, observation: Observation, region: str) -> None:
-        asyncio.get_running_loop().call_soon(self._follow_checks)
+        self._loop.call_soon(self._follow_checks)
         self._follow_bursts()
         if observation.vantage in self.silent or self._dead_region(region):
             return
@@ -189,7 +195,7 @@ class FakeFleet:
             generation=observation.generation,
         ).with_observations([observation])
         for controller in self._receivers_of_reports():
-            asyncio.get_running_loop().call_later(0.05, controller.receive, report)
+            self._loop.call_later(0.05, controller.receive, report)
 
     def _receivers_of_reports(self) -> Sequence[Controller]:
         return [self.controller] if self.controller else []

@@ -33,7 +33,7 @@ class JumpFreeWallClock:
 
     def jump(self, now: Now) -> timedelta:
         """How far the machine's wall clock has jumped; zero for small corrections."""
-        origin = now.wall - timedelta(seconds=now.mono)
+        origin = now.wall - timedelta(0, now.mono)
         if self.origin is None or abs(origin - self.origin) < SLEW:
             self.origin = origin
             return NO_JUMP

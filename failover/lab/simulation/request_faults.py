@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from enum import StrEnum
-from math import prod
 from random import Random
 
 from .behaviour import HEALTH_PATH
@@ -48,8 +47,11 @@ class RequestFaults:
         """The share of requests that none of these faults hits."""
         if not self._layers:
             return 1.0
-        active = (one for kind in kinds for one in self._layers.get((kind, place, application), ()))
-        return prod(1.0 - float(share) for _, share in active)
+        spared = 1.0
+        for kind in kinds:
+            for _, share in self._layers.get((kind, place, application), ()):
+                spared *= 1.0 - share
+        return spared
 
     def without_error(self, cluster: str, application: str, path: str) -> float:
         """The share of requests for this path that the application answers without an error."""

@@ -44,7 +44,7 @@ class SimClient:
             subject = replace(definition.subject, cluster=cluster)
             sent = replace(definition, subject=subject, signal=Signal.DATA_PLANE)
             outcome, latency_s = world.run_probe(self._vantage, sent)
-        if outcome is Outcome.OK:
+        if outcome is Outcome.OK and world.paths:
             outcome = Outcome(world.paths.top(("clients", application, cluster), Outcome.OK))
         main = MAIN_WORKLOADS.get(application) if application and cluster else None
         if outcome is Outcome.OK and main is not None and not world.ready(cluster, main):

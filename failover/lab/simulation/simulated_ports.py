@@ -40,6 +40,7 @@ T = TypeVar("T")
 CONNECT_TIMEOUT_S = 3.0
 WRITE_TIMEOUT_S = 10.0
 """Both timeouts are those of `kube/connection/transport.py`."""
+SILENT_RESOLVER = ProbeResult(outcome=Outcome.LOCAL, detail="the resolver gives no answer")
 
 
 class UnansweredWrite(NamedTuple):
@@ -448,8 +449,7 @@ class SimProber:
         """Send one probe."""
         world = self._world
         if definition.signal.is_for_checks:
-            silent_resolver = ProbeResult(outcome=Outcome.LOCAL, detail="the resolver gives no answer")
-            result = silent_resolver if self._process.cut_off else self._client.ask(definition)
+            result = SILENT_RESOLVER if self._process.cut_off else self._client.ask(definition)
             await world.clock.sleep(result.latency_ms / 1000)
             return result
         if definition.subject.cluster not in world.clusters:  # a reference

@@ -268,12 +268,14 @@ class TrueState(PolicyState):
 
     def etcd_trouble(self, vantage: str) -> str:
         """Why the controller of this vantage cannot use etcd; "" if it can, or if the fleet has none."""
+        if not self.homes:
+            return ""
         joined = [
             name
             for name, home in self.homes.items()
             if not self.is_dead(home) and not self.vantages[VantageName(name)].faults.has("mute")
         ]
-        usable = not self.homes or (vantage in joined and 2 * len(joined) > len(self.homes))
+        usable = vantage in joined and 2 * len(joined) > len(self.homes)
         return "" if usable else "etcd has no quorum"
 
     def serves(self, cluster: str, application: str = "") -> bool:
@@ -480,7 +482,7 @@ class TrueState(PolicyState):
             return Outcome(self.dead.top(cluster, Outcome.REFUSED))
         outcome = self._outcome_of_path(cluster, application, signal)
         asks_parts = application == "shop" and signal is Signal.DATA_PLANE and outcome is Outcome.OK
-        if asks_parts and not all(self.ready(cluster, ref) for ref in self.parts):
+        if asks_parts and self.parts and not all(self.ready(cluster, ref) for ref in self.parts):
             return Outcome.SERVER_ERROR
         return outcome
 

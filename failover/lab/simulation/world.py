@@ -121,15 +121,13 @@ class SimulatedWorld(TrueState):
     @property
     def probe_list_source(self) -> Controller | None:
         """The controller from which vantages get their probe list: the leader, or else any controller that answers."""
-        reached = [
-            process.controller
-            for process in self.processes
-            if process.controller is not None
-            and process.alive
-            and not process.cut_off
-            and process.clock.running.is_set()
-        ]
-        return next((one for one in reached if one.acting), next(iter(reached), None))
+        first = None
+        for process in self.processes:
+            if process.controller is not None and process.responsive and not process.cut_off:
+                if process.controller.acting:
+                    return process.controller
+                first = first or process.controller
+        return first
 
     def is_cut_off(self, state: VantageState) -> bool:
         """True if the vantage's reports cannot reach any controller."""
@@ -262,7 +260,7 @@ class SimulatedWorld(TrueState):
         def heard(observation: Observation) -> None:
             """Pass the observation on, with the time and the true outcome of its probe."""
             if observation.vantage == process.vantage:
-                truth = (self.mono, prober.actual[(*observation.subject.key, observation.signal.value)])
+                truth = (self.mono, prober.actual[(*observation.subject.key, observation.signal)])
                 if self.homes:
                     self._probed[observation.id] = truth
             elif observation.id in taken:
