@@ -6,7 +6,6 @@ to the outside (`Ports`) and in the process's settings (`Host`). `verbs` are the
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -57,6 +56,7 @@ from failover.model.ids import ZoneName
 from failover.model.observation import Observation
 from failover.model.policy import Policy
 from failover.model.records import ServerAnswer
+from failover.model.values import value_type
 from failover.model.verdict import Judgement, WarmUp
 from failover.status.causes import IncidentCause
 from failover.status.condition import Condition
@@ -70,7 +70,7 @@ async def _same_targets(_: Policy) -> bool:
 StatusWatcher = Callable[[Context, Status, Sequence[Condition]], None]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Host:
     """Settings and hooks of the controller's process. The defaults assume no listeners, etcd or changing kubeconfigs.
 
@@ -79,7 +79,7 @@ class Host:
     """
 
     source: PolicySource
-    pace: Pace = Pace()  # noqa: RUF009 - it is frozen
+    pace: Pace = Pace()
     alone: bool = False
     """The controller exists for just one command, while no regular controller runs."""
     vantage: str = ""

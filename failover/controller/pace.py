@@ -1,9 +1,9 @@
 """The intervals of the controller's periodic work. Simulations of long periods use longer intervals than the defaults."""
 
-from dataclasses import dataclass
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Pace:
     """The controller's intervals.
 

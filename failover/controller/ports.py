@@ -20,9 +20,10 @@ from failover.model.ports import (
     Store,
     Telemetry,
 )
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ApiAddress:
     """The address of a cluster's API server, for the control-plane probe. Holds no secret.
 
@@ -36,7 +37,7 @@ class ApiAddress:
     path: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Identity:
     """Identifies this process. `boot_id`: identifies the machine's boot, real or simulated. `process`: the pid."""
 

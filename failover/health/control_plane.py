@@ -9,7 +9,6 @@ counts as "up". A failure is ignored: a single location never makes a control pl
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import replace
 
 from msgspec import structs
 
@@ -20,6 +19,7 @@ from failover.health.votes import HIDDEN, VantageVoter
 from failover.model.ids import ClusterName, VantageName
 from failover.model.observation import Outcome, Signal
 from failover.model.timing import Timing
+from failover.model.values import replace
 from failover.model.verdict import SignalState, Vote
 
 SILENT_INTERVALS = 2

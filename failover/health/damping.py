@@ -7,11 +7,10 @@ held down as well, from when that was last seen.
 The n-th hold-down lasts `min(base * 2^(n-1), max)`; n falls by one per quiet day. A change during a hold-down starts it again.
 """
 
-from dataclasses import replace
-
 from failover.health.state import VerdictHistory
 from failover.model.time import exponential_backoff_s
 from failover.model.timing import Timing
+from failover.model.values import replace
 from failover.model.verdict import VerdictKind
 
 ESCALATION_DECAY_S = 86_400.0

@@ -7,7 +7,6 @@ keeps new replicas out of a flapping cluster.
 """
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 
 from msgspec import Struct, structs
 
@@ -37,6 +36,7 @@ from failover.model.endpoints import has_endpoint, no_endpoint_warning
 from failover.model.ids import ClusterName, Subject, VantageName
 from failover.model.observation import Signal
 from failover.model.time import Now
+from failover.model.values import replace
 from failover.model.verdict import Judgement, Verdict, VerdictKind
 
 RECOVERY_FRACTION = 0.5

@@ -6,7 +6,6 @@ same boot of the machine, the monotonic clock measures how long the controller w
 `later(...)` marks a field that older saved documents lack.
 """
 
-from dataclasses import dataclass
 from datetime import datetime
 
 from msgspec import structs
@@ -17,10 +16,11 @@ from failover.health.state import HealthState, VerdictHistory
 from failover.model.codec import later
 from failover.model.ids import ClusterName, RegionName, Subject, VantageName
 from failover.model.time import Now
+from failover.model.values import value_type
 from failover.model.verdict import Freeze, VerdictKind
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DurableHistory:
     """The saved verdict history of one cluster, or of one application in a cluster.
 
@@ -40,7 +40,7 @@ class DurableHistory:
     healthy: tuple[datetime, ...] = later(())
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class HiddenApiServer:
     """The vantages that cannot or may not probe a cluster's API server. Saved so that their silence does not look like an outage
     after a restart.
@@ -50,7 +50,7 @@ class HiddenApiServer:
     vantages: tuple[VantageName, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DurableHealth:
     """The document in the store. `boot_id`: "" if unknown. `saved_mono`: monotonic seconds of that boot.
 

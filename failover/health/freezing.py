@@ -6,7 +6,6 @@ that loses only some requests does not count either, or it would keep a dead one
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, replace
 from math import inf
 
 from msgspec import structs
@@ -16,10 +15,11 @@ from failover.health.suspicion import suspect_regions
 from failover.model.ids import ClusterName, RegionName
 from failover.model.policy import Policy
 from failover.model.time import Now
+from failover.model.values import replace, value_type
 from failover.model.verdict import Freeze, Judgement, Verdict, VerdictKind, Vote
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WrongRegion:
     """A region that appears to be failing. `began`: the first failures of its clusters (monotonic seconds); empty while its
     vantages still vote down but have begun to succeed again.

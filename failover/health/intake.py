@@ -7,7 +7,7 @@ The order within a batch does not matter. Some inputs begin a "warm-up", in whic
 
 import math
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from msgspec import structs
 
@@ -25,13 +25,14 @@ from failover.model.ids import ClusterName, RegionName, Subject, VantageName
 from failover.model.observation import Observation, Outcome, Received, Signal, VantageReport
 from failover.model.policy import ClusterEntry, Policy
 from failover.model.time import Now
+from failover.model.values import replace, value_type
 from failover.model.verdict import IntermittentFailure, Judgement
 
 BOOTS_REMEMBERED = 32
 CLOCK_JUMP_S = 1.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Inputs:
     """New input since the last judgement, and the current policy.
 

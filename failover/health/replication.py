@@ -8,7 +8,6 @@ former writers that have been replaced.
 """
 
 from collections.abc import Collection
-from dataclasses import replace
 from datetime import timedelta
 
 from failover.model.databases import Database, Driver
@@ -23,6 +22,7 @@ from failover.model.replication import (
     WriterRecord,
 )
 from failover.model.time import Now
+from failover.model.values import replace
 
 SAMPLES_MAX = 64
 """Above this count, every second sample of the older half is dropped. The recovery point of a standby that is far behind becomes

@@ -9,7 +9,6 @@ second are msgspec structs, which are much faster to create and copy than datacl
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from msgspec import Struct
@@ -20,6 +19,7 @@ from failover.health.votes import VantageVoter
 from failover.model.ids import ClusterName, RegionName, Subject, VantageName
 from failover.model.policy import Policy
 from failover.model.time import Now
+from failover.model.values import value_type
 from failover.model.verdict import DeadAddress, Freeze, IntermittentFailure, Verdict, VerdictKind
 
 SignalKey = tuple[str, str, str]
@@ -37,7 +37,7 @@ class VantageBoots(Struct, frozen=True):
     earlier: Mapping[str, int]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class VerdictHistory:
     """One subject's verdicts over time.
 
@@ -59,7 +59,7 @@ class VerdictHistory:
     """Whether a person has ended the last hold-down with `ack`. Only a new failure starts another."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class JudgedCluster:
     """One cluster and all subjects judged there, the cluster itself first. `data_keys`: their data-plane signals, in that order."""
 
@@ -70,7 +70,7 @@ class JudgedCluster:
     data_keys: tuple[SignalKey, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SubjectLayout:
     """All subjects to judge, computed once for a policy and its probe definitions."""
 

@@ -2,12 +2,12 @@
 
 import math
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
 
 from failover.health.checks.significance import FAILURES_MIN, SIGNIFICANCE_LEVEL
 from failover.model.checks import CheckFinding, FindingSource
 from failover.model.service import FailureCause, ServiceState
 from failover.model.traffic import NoData, QueryResults, Reading, RequestQueries, RequestRates, ResultSeries
+from failover.model.values import replace, value_type
 
 REQUESTS_MIN = 20
 """Fewer requests within the queries' range are too few to judge."""
@@ -24,7 +24,7 @@ FADING_WITHIN_S, FADING_BELOW = 35.0, 0.8
 OUTLIER_FACTOR = 2.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class TrafficState:
     """One application in one cluster. `rates`: the last usable reading, from `read_mono`. `gap`: why the latest is not usable.
 

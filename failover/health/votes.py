@@ -1,13 +1,13 @@
 """Decides which vantages may vote on a region, and how each of them votes."""
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 
 from failover.health.series import Series
 from failover.model.ids import RegionName, VantageName
 from failover.model.observation import Signal
 from failover.model.policy import Fleet
 from failover.model.timing import Timing
+from failover.model.values import value_type
 from failover.model.verdict import Vote, VoteView
 
 SAME_REGION_REASON = (
@@ -17,7 +17,7 @@ CORDONED = "the vantage is cordoned"
 HIDDEN = "the vantage has no access to this API server"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class VantageVoter:
     """One configured vantage as a voter (`seat`) on the health of one region.
 

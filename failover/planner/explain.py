@@ -1,7 +1,6 @@
 """Explains a plan in sentences: how much of the fleet it touches, and its totals."""
 
 from collections.abc import Collection, Sequence
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.objects import ObjectAction
@@ -9,6 +8,7 @@ from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Policy
 from failover.model.records import RecordSet
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep
+from failover.model.values import replace
 from failover.planner.fleet_view import published_values
 from failover.planner.moves.connections import connection_sentences
 

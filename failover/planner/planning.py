@@ -4,7 +4,6 @@ A `part` is one application's share of the plan. `sources` are the clusters that
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 from functools import partial
 from itertools import starmap
 
@@ -17,6 +16,7 @@ from failover.model.reasons import SOURCE_UNREACHABLE, Refusal, if_rebuilt
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.suspensions import Suspensions
+from failover.model.values import replace
 from failover.model.verdict import VerdictKind
 from failover.planner.clients.client_impact import refuse_if_more_clients_fail
 from failover.planner.clients.failing_checks import plan_with_failing_last, refuse_if_check_fails

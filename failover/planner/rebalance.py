@@ -6,7 +6,6 @@ is emptied after the old TTL. A group is a set of workloads that must run in the
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
 from fractions import Fraction
 from math import ceil
 
@@ -17,6 +16,7 @@ from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.steps import Step
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
@@ -47,7 +47,7 @@ TEMPORARY_REFUSALS = frozenset({"not-healthy", "held-down", "application-down"})
 """The refusal codes for temporary conditions, which end without a policy change."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Shift:
     """One workload in one cluster: replicas now and afterwards, and why."""
 

@@ -4,13 +4,13 @@ A move's plan includes the pre-scaling and the suspensions that it takes over, s
 """
 
 from collections.abc import Mapping
-from dataclasses import replace
 
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.inventory import ClusterInventory
 from failover.model.plan import ApplicationPlan, Placement, Plan
 from failover.model.records import RecordChange, ZoneState
 from failover.model.steps import ChangeRecordsStep, ScaleStep, Step
+from failover.model.values import replace
 from failover.planner.databases.deciding import LEAVING_RUNS
 from failover.planner.explain import with_parts
 

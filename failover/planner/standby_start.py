@@ -4,7 +4,6 @@ The plan is pre-scaling without a source. So the baseline stays 0, a failover us
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
 
 from failover.model.delivery import Certainty
 from failover.model.drills import DrilledStandby
@@ -18,6 +17,7 @@ from failover.model.reasons import Refusal
 from failover.model.reverts import would_be_reverted
 from failover.model.snapshot import Snapshot
 from failover.model.steps import Step
+from failover.model.values import value_type
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.placement.eligibility import target_refusal
@@ -29,7 +29,7 @@ from failover.planner.together.groups import published_in
 REASON = "shows that the workload can start in this standby"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StandbyStart:
     plan: Plan
     standbys: tuple[DrilledStandby, ...]

@@ -6,13 +6,13 @@ request.
 
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
 
 from failover.model.addresses import is_address
 from failover.model.checks import Answer
 from failover.model.ids import ClusterName
 from failover.model.observation import ByName, Outcome, ProbeDefinition, ProbeResult
 from failover.model.text import one_line
+from failover.model.values import replace, value_type
 from failover.model.zones import ZoneServer
 from failover.probes.classify import DETAIL_MAX
 
@@ -22,7 +22,7 @@ ADDRESSES_KEPT = 64
 """The most addresses remembered per host name. A cloud load balancer resolves to a changing subset of its addresses."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Resolution:
     """Holds the result of one DNS lookup.
 
@@ -36,7 +36,7 @@ class Resolution:
     silence: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class _CachedResolution:
     resolution: Resolution = Resolution()
     until_mono: float = float("-inf")
@@ -44,7 +44,7 @@ class _CachedResolution:
     """The addresses of this answer and of earlier ones."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class AddressedRequest:
     """Holds the next request, directed at one address of the DNS answer.
 

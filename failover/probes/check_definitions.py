@@ -6,13 +6,13 @@ probe.
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, replace
 
 from failover.model.checks import CheckScope, CheckScopes, host_of
 from failover.model.endpoints import probed_targets
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import ByName, ProbeDefinition, ProbeKind, Signal
 from failover.model.policy import Application, DataProbe, Policy, TrafficOrder
+from failover.model.values import replace, value_type
 from failover.probes.definitions import cluster_addresses
 
 CHECK_EVERY_S = 10.0
@@ -25,7 +25,7 @@ RoutingTargets = Mapping[tuple[str, str], tuple[str, ...]]
 """Maps (DNS name, cluster) to the addresses or host names of that cluster's routing record, for DNS names with `steer`."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CheckBuilder:
     """Builds the application checks of a policy.
 

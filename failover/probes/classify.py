@@ -6,7 +6,6 @@ import os
 import re
 import socket
 import ssl
-from dataclasses import replace
 
 import aiohttp
 
@@ -16,6 +15,7 @@ from failover.model.errors import LocalFault
 from failover.model.observation import BLOCKING_STATUSES, Outcome, ProbeDefinition, ProbeResult
 from failover.model.probe_options import NO_OPTIONS
 from failover.model.text import one_line
+from failover.model.values import replace
 from failover.probes.redirects import why_redirect_proves_nothing
 
 DETAIL_MAX = 256

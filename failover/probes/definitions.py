@@ -5,7 +5,6 @@ the "kept" targets, to which vantages hold keep-alive connections during a drill
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import Protocol
 
@@ -19,6 +18,7 @@ from failover.model.kept_connections import KeptTarget
 from failover.model.observation import ClusterAddresses, ProbeDefinition, ProbeKind, Signal
 from failover.model.policy import Application, ClusterEntry, DataProbe, Policy, TrafficOrder
 from failover.model.records import RecordType
+from failover.model.values import replace
 
 READYZ_PATH = "/readyz"
 

@@ -4,8 +4,6 @@ It speaks HTTP/2 itself, because grpcio's client cannot send from `--source`, hi
 failure of the connection, also the vantage's own, as UNAVAILABLE. No text of the server reaches a result.
 """
 
-from dataclasses import replace
-
 from google.protobuf.message import DecodeError
 from google.protobuf.wrappers_pb2 import Int32Value, StringValue
 from h2 import events
@@ -13,6 +11,7 @@ from h2.connection import H2Connection
 from h2.exceptions import H2Error
 
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
+from failover.model.values import replace
 from failover.probes.classify import outcome_of_response
 from failover.probes.credentials import LoadedProbeSecrets
 from failover.probes.inferred import LocalAddress, Streams, connect

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
-from dataclasses import replace
 
 import aiohttp
 from aiohttp.connector import Connection
@@ -13,6 +12,7 @@ from failover.model.errors import LocalFault
 from failover.model.expiry import Validity
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.text import one_line
+from failover.model.values import replace
 from failover.probes.classify import (
     DETAIL_MAX,
     outcome_of_missing_secret,

@@ -11,11 +11,11 @@ import re
 import ssl
 import time
 from contextlib import suppress
-from dataclasses import replace
 
 from failover.model.checks import BY_HTTPS, Answer, Certificate
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.text import one_line
+from failover.model.values import replace
 from failover.probes.classify import DETAIL_MAX, outcome_of_error
 from failover.probes.redirects import why_redirect_proves_nothing
 from failover.probes.request_limits import BODY_MAX, HEADER_MAX, USER_AGENT

@@ -4,7 +4,6 @@ The client stays connected to the drilled cluster until the connection ends. Onl
 connect to the new address. A request that was sent is never retried.
 """
 
-from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Protocol, runtime_checkable
 
@@ -12,6 +11,7 @@ from failover.model.addresses import is_address
 from failover.model.kept_connections import KeptCount, KeptTarget
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.text import one_line
+from failover.model.values import replace, value_type
 from failover.probes.by_name import AddressedRequest, NameClient, Resolution
 from failover.probes.classify import DETAIL_MAX
 
@@ -19,7 +19,7 @@ ADDRESSES_TRIED = 4
 """The most addresses of the drilled cluster to try in one attempt to connect."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Reply:
     """The result of one request. `status` is the HTTP status, or None without a response."""
 

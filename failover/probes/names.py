@@ -10,9 +10,9 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass
 
 from failover.model.observation import ADDRESSES_MAX
+from failover.model.values import value_type
 from failover.model.zones import ZoneServer
 from failover.probes.by_name import Resolution
 from failover.probes.resolver import resolve
@@ -34,7 +34,7 @@ def system_look_up(name: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(str(answer[4][0]) for answer in answers))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Resolved:
     """The addresses of a name; without any, `error` says why."""
 

@@ -8,7 +8,6 @@ resolved first, and only the addresses that were checked are connected to.
 import asyncio
 import time
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 
 import aiohttp
@@ -19,6 +18,7 @@ from failover.model.errors import LocalFault
 from failover.model.observation import ADDRESSES_MAX, Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.probe_addresses import why_probe_forbidden
 from failover.model.text import one_line
+from failover.model.values import replace
 from failover.probes import http
 from failover.probes.by_name import AddressedRequest, NameClient, Resolution, by_name_of
 from failover.probes.classify import (

@@ -1,10 +1,10 @@
 """Words a cause for the person on call: the fault with its evidence, what automation does, and the one command to type."""
 
 from collections import Counter
-from dataclasses import dataclass
 from typing import NamedTuple
 
 from failover.model.text import capitalised, join_abbreviated, one_line, without_name
+from failover.model.values import value_type
 from failover.status.condition import Condition, Rank, Severity
 from failover.status.document import ApplicationRow, FailureRow, Status
 from failover.status.failback_readiness import rebuilt_note
@@ -19,7 +19,7 @@ DEPLOY_SUSPECT_S = 300.0
 REQUESTS_FAIL = (CausePart.LOSS, CausePart.VERDICT, CausePart.CLIENTS)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CauseFacts:
     """What is known about one cause.
 

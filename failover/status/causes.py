@@ -5,8 +5,8 @@ pages or warns is the lead or a symptom of exactly one cause; `attribution.py` d
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
 
+from failover.model.values import replace, value_type
 from failover.status.attribution import FaultAttribution, ScopedCondition
 from failover.status.cause_texts import REQUESTS_FAIL, CauseFacts, advice_for, summary_of
 from failover.status.condition import Condition, Rank, Severity, Shown
@@ -21,7 +21,7 @@ CAPACITY_RULES = ("capacity-floor", "no-target")
 """The rules that refuse a move because the other clusters cannot take its replicas."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class IncidentCause:
     """One fault, with the conditions that it explains."""
 

@@ -4,9 +4,9 @@ Its `code` names the kind of finding, and its `subject` the thing concerned. Eac
 runbook and the defaults, such as the severity.
 """
 
-from dataclasses import dataclass
 from typing import Any, Final, Self
 
+from failover.model.values import value_type
 from failover.status.kind import ConditionKind, Rank, Severity, Shown
 from failover.status.table import TABLE, UNLISTED, kind_of
 
@@ -16,7 +16,7 @@ DEFAULT: Final = None
 """Tells `Condition.of` to use the value in the table: `severity=WARN if moving else DEFAULT`."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Condition:
     """One finding, explained in `sentence`, with the `commands` to run next.
 

@@ -5,8 +5,8 @@ condition that `failover status` lists as waiting for an operator.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import replace
 
+from failover.model.values import replace
 from failover.model.verdict import Vote
 from failover.status import of_applications, of_automation, of_controllers, of_etcd, of_fleet, of_outages
 from failover.status.condition import Condition, Rank, Severity, Shown

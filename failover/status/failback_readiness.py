@@ -5,11 +5,11 @@
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from failover.model.reasons import if_rebuilt
 from failover.model.text import capitalised, join_abbreviated
+from failover.model.values import value_type
 from failover.model.verdict import VerdictKind
 from failover.status.document import ClusterRow, PlaceRow, Status
 from failover.status.outages import NOT_SERVING, domains_of
@@ -19,7 +19,7 @@ SERVING = frozenset(kind.value for kind in VerdictKind if kind.serves)
 LISTED_MAX = 2
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class FailbackBlocker:
     """An application that cannot fail back to a cluster yet. `fails` is False while its probe has no verdict."""
 

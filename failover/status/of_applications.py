@@ -7,11 +7,11 @@ They cover replica problems, missed `survives` objectives, and drift from the de
 
 import re
 from collections.abc import Iterator
-from dataclasses import replace
 
 from failover.model.owned_names import no_dns_warning
 from failover.model.schedule import CHECKS
 from failover.model.text import counted
+from failover.model.values import replace
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import (
     ApplicationRow,

@@ -5,9 +5,9 @@ module also hides what a drill causes on purpose, such as the note that its regi
 """
 
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
 
 from failover.model.drills import DRILL_PREFIX, DrillMethod, DrillOutcome
+from failover.model.values import replace
 from failover.status.condition import DEFAULT, Condition, Severity, Shown
 from failover.status.document import Status
 from failover.status.drill_rows import DrillRow, Drills, PlayedDrill

@@ -6,9 +6,9 @@ The parameter `found` lists the current outages.
 """
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 from failover.model.text import capitalised, join_abbreviated
+from failover.model.values import replace
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import RefusalRow, Status
 from failover.status.of_automation import progress_of

@@ -5,8 +5,8 @@ the cluster `east`, and the region of `east`.
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
 
+from failover.model.values import replace, value_type
 from failover.status.condition import Condition
 from failover.status.document import Status
 from failover.status.of_suspensions import places_by_note
@@ -31,7 +31,7 @@ FLEET_WIDE_PREFIXES = (
 ZONE_CODE_PREFIXES = ("zone", "key-unreadable", "name-server", "dns.")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Scope:
     """The clusters, regions and applications that a condition concerns. Empty for a fleet-wide condition."""
 

@@ -1,9 +1,9 @@
 """Finds applications whose probe fails in every cluster. No move helps them, so each gets one condition, which names the cause."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 
 from failover.model.text import join_abbreviated
+from failover.model.values import replace
 from failover.status.condition import DEFAULT, Condition, Severity
 from failover.status.document import Status
 from failover.status.outages import OutagePlace

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from failover.model.text import join_abbreviated
 from failover.model.user import Role, User
+from failover.model.values import value_type
 from failover.status.condition import Condition, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.document import Status
@@ -55,7 +56,7 @@ MOVING_KINDS = (
 GROUPS = ("database", "dns", "notify", "store", "policy")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Task:
     """A task for the operator. `commands` can run now, in this order.
 

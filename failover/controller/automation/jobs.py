@@ -8,7 +8,6 @@ import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from typing import Generic, TypeVar
 
@@ -21,13 +20,14 @@ from failover.model.errors import Refused, StoreError
 from failover.model.plan import Plan
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Snapshot
+from failover.model.values import value_type
 from failover.supervision import cancel_and_wait, start_task
 
 Work = TypeVar("Work")
 DueWork = Callable[[], Awaitable[None]]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Proposal:
     """A job's plan, before the guards have seen it."""
 

@@ -6,7 +6,6 @@ evacuation is extended to cover both. A steering is a run that moves traffic awa
 """
 
 from collections.abc import Callable, Iterator
-from dataclasses import replace
 from functools import partial
 from math import inf
 
@@ -50,6 +49,7 @@ from failover.model.policy import Mode
 from failover.model.reasons import WORKLOAD_MISSING, Refusal
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ChangeRecordsStep, ScaleStep
+from failover.model.values import replace
 from failover.planner import widen
 
 DNS_FIRST_S = 1.0

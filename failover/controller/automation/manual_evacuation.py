@@ -1,10 +1,10 @@
 """When automation leaves an outage to a person, suggests the `evacuate` command and counts the changes it would make."""
 
 from collections.abc import Iterable
-from dataclasses import replace
 
 from failover.model.plan import Plan
 from failover.model.reasons import Refusal
+from failover.model.values import replace
 from failover.status.of_outages import OVERRIDES
 
 MANUAL_DECISION_RULES = ("frozen", "regions-at-once", "rate", "overloaded")

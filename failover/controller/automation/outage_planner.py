@@ -7,7 +7,7 @@ inputs have not changed since.
 A `preparation` is a pre-scaling run, which starts replacement replicas during the wait.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from math import inf
 
@@ -20,6 +20,7 @@ from failover.model.ids import ZoneName
 from failover.model.plan import Plan
 from failover.model.plan_request import PlanRequest
 from failover.model.snapshot import Snapshot
+from failover.model.values import replace
 from failover.planner import plan as make_plan
 from failover.planner.fleet_view import published_values
 from failover.planner.moves.early_plan import EarlyPlan

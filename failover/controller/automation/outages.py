@@ -6,7 +6,6 @@ cluster's workloads running. A `Judgement` holds the current verdicts of all clu
 """
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass, replace
 from math import inf
 
 from failover.controller.state.context import Context
@@ -20,6 +19,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import Application, ClusterEntry, Fleet, WorkloadRef
 from failover.model.service import VERDICT_CAUSES
 from failover.model.suspensions import why_not_adaptive
+from failover.model.values import replace, value_type
 from failover.model.verdict import IntermittentFailure, Judgement, SignalState, Verdict, VerdictKind
 from failover.planner.records.record_changes import values_of
 
@@ -27,7 +27,7 @@ RECONSIDER_S = 10.0
 """The interval between decisions on a flapping region, which may flap for hours after its traffic has moved."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Outage:
     """Failing clusters (`sources`) of one region that automation may move traffic away from.
 

@@ -9,7 +9,6 @@ A person requested these changes, so they run in every `mode`. A pause stops the
 
 from collections.abc import Hashable, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import replace
 
 from failover.controller.automation.attempts import Attempts
 from failover.controller.automation.jobs import AutomationJob, Proposal
@@ -24,6 +23,7 @@ from failover.model.ids import ClusterName, Domain, DomainKind
 from failover.model.objects import Release, WantedObject
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
+from failover.model.values import replace
 from failover.planner import plan as make_plan
 
 

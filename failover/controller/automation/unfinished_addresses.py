@@ -1,7 +1,6 @@
 """Completes suspensions and restores that reached only some providers, and ends those that the policy no longer asks for."""
 
 from collections.abc import Callable, Iterator
-from dataclasses import replace
 from math import inf
 
 from failover.controller.automation.jobs import DueWork
@@ -11,6 +10,7 @@ from failover.model.endpoints import endpoint_values
 from failover.model.policy import Application
 from failover.model.service import VERDICT_CAUSES
 from failover.model.suspensions import AddressOrder, AddressReason, Suspension, why_not_adaptive
+from failover.model.values import replace
 
 LOOK_EVERY_S = 2.0
 

@@ -1,7 +1,6 @@
 """Plans, checks and opens the runs that suspend and restore addresses. They wait for no other run."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
 
 from failover.controller.decisions.open_run import open_run
 from failover.controller.runs.client_needs import with_needs
@@ -20,6 +19,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.service import ApplicationPlace, ServiceReader
 from failover.model.suspensions import AddressChange, AddressOrder, AddressReason
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.records.address_plans import address_change, address_part, address_plan
 from failover.planner.steps.builder import ApplicationSteps
@@ -28,7 +28,7 @@ Refusals = dict[ApplicationPlace, Refusal]
 CITED_MAX = 10
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class OrderedAddresses:
     """The runs that were opened, and why the other orders were refused."""
 

@@ -1,7 +1,6 @@
 """Diagnostic commands that use the controller's own network and credentials. They change no cluster and no published DNS name."""
 
 from collections.abc import Awaitable, Callable
-from dataclasses import replace
 
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.diagnostics.live_check import check_etcd_members, check_live, check_notifiers
@@ -17,6 +16,7 @@ from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.model import api
 from failover.model.errors import UsageError
+from failover.model.values import replace
 from failover.paging.messages import with_dashboard_url
 from failover.status.document import Status
 

@@ -3,8 +3,6 @@
 `operator_commands.py` reads the fleet and makes the plan, for commands such as `failover drain east`.
 """
 
-from dataclasses import dataclass, replace
-
 from failover.controller.decisions.conflicting_runs import with_last_run, with_runs_under_way
 from failover.controller.decisions.deploying import with_last_deploy
 from failover.controller.decisions.missing_permissions import DeployPermissions
@@ -25,10 +23,11 @@ from failover.model.journal import Run
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Snapshot
+from failover.model.values import replace, value_type
 from failover.planner import check_assumptions
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CheckedPlan:
     """A plan together with the result of checking it against the safety rules.
 

@@ -1,7 +1,5 @@
 """Adds notes to a plan and its refusals about other runs that are changing, or have changed, the same applications."""
 
-from dataclasses import replace
-
 from failover.controller.decisions.override_hints import PlanAndRefusals
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import is_automatic
@@ -9,6 +7,7 @@ from failover.model.ids import RunId
 from failover.model.journal import Run, RunState
 from failover.model.plan import ApplicationPlan, Plan
 from failover.model.reasons import Refusal
+from failover.model.values import replace
 
 
 def with_runs_under_way(plan: Plan, context: Context) -> Plan:

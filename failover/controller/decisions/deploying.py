@@ -7,7 +7,7 @@ from the last deploy. A `part` is one application's share of a plan.
 
 import asyncio
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from failover.controller.state.context import Context
 from failover.controller.state.object_transfers import with_shared_ownership
@@ -31,6 +31,7 @@ from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.references import referenced_objects
 from failover.model.snapshot import NeededObject, Snapshot
+from failover.model.values import replace
 from failover.planner.objects.holds import is_named
 from failover.policy.fields import closest_name
 

@@ -7,7 +7,6 @@ leaders.
 
 import asyncio
 from collections.abc import Callable, Iterator
-from dataclasses import replace
 
 from failover.controller.leading.fence_sweep import DETACH_EPOCH_GAP
 from failover.controller.leading.peers import Peers
@@ -23,6 +22,7 @@ from failover.model.errors import Refused, UsageError
 from failover.model.operator_state import OPERATOR_STATE_KEY, Pause
 from failover.model.reasons import Refusal
 from failover.model.text import one_line
+from failover.model.values import replace
 
 MakeStore = Callable[[int, dict[str, str]], None]
 """Makes the local copy a store with this epoch and these documents. It blocks."""

@@ -7,7 +7,6 @@ A pause takes effect before it is journaled, and its end is journaled before it 
 the person gets an error and automation stays paused.
 """
 
-from dataclasses import replace
 from datetime import datetime
 
 from failover.controller.decisions.verbs import Verbs, verb
@@ -23,6 +22,7 @@ from failover.model.operator_state import Pause
 from failover.model.policy import Fleet
 from failover.model.snapshot import VANTAGE, Cordon
 from failover.model.text import without_name
+from failover.model.values import replace
 from failover.planner.what_if.witnesses import blind_vantages, cordon_warnings
 
 

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 
 from failover.controller.decisions.deploying import earlier_version
 from failover.controller.state.context import Context
@@ -15,12 +14,13 @@ from failover.model.plan_request import PlanRequest
 from failover.model.rbac import MissingPermissions, admin_warnings
 from failover.model.reasons import Refusal
 from failover.model.text import join_abbreviated
+from failover.model.values import value_type
 
 ANSWER_MAX_S = 10.0
 """How long one cluster may take to answer the access reviews."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ClusterPermissionGap:
     """The permissions that one cluster does not grant, as text. `uid`: the cluster's identity, "" if unknown."""
 
@@ -29,7 +29,7 @@ class ClusterPermissionGap:
     rights: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DeployPermissions:
     """The result of a deploy's permission check.
 

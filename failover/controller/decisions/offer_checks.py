@@ -1,7 +1,6 @@
 """Has the leader try the commands that its status offers, so that no screen or page presents a refused one as runnable (I64)."""
 
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import Any
 
 from failover.controller.decisions.offered_commands import dry_run, request_of_command
@@ -9,6 +8,7 @@ from failover.controller.decisions.override_hints import ROUNDS_MAX
 from failover.controller.state.context import Context
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
+from failover.model.values import replace
 from failover.status.condition import Condition
 from failover.status.document import Status
 from failover.status.suggested_commands import suggest_commands

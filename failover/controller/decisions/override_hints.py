@@ -1,13 +1,13 @@
 """Suggests the `--override` command for a refused plan, and points out overrides that were not needed."""
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 
 from failover.execution.guards.rules import RULES, RuleStrictness
 from failover.execution.runs.next_command import FLAGS, command_line, connection_options
 from failover.model import api
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
+from failover.model.values import value_type
 
 PlanAndRefusals = tuple[Plan, tuple[Refusal, ...]]
 """A plan with the refusals of the whole run."""
@@ -17,7 +17,7 @@ ROUNDS_MAX = 6
 REFUSALS_SHOWN_MAX = 3
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class OverrideHint:
     """The overrides (`rules`) that would let the whole plan go ahead.
 

@@ -1,7 +1,6 @@
 """Authorizes commands by the user's role and by the applications to which the user is limited."""
 
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import Any
 
 from failover.controller.state.context import Context
@@ -13,6 +12,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.policy import Policy
 from failover.model.text import join_abbreviated
 from failover.model.user import BACKUP_JOB, Role, User
+from failover.model.values import replace
 
 RESPONDERS_KINDS = frozenset(
     {

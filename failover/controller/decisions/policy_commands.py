@@ -7,7 +7,6 @@ unless the application is named with `--undo-team-push`.
 
 import asyncio
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
 
 from failover.controller.decisions.team_commands import TeamCommands
@@ -31,6 +30,7 @@ from failover.model.journal import PersonSaid
 from failover.model.policy import Policy
 from failover.model.reasons import Refusal
 from failover.model.text import join_abbreviated
+from failover.model.values import replace
 from failover.planner.desired.policy_updates import policy_updates
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, bundle_of, without_secret_digests

@@ -6,7 +6,6 @@ votes are not available: no controller runs, or it has only just started. `asked
 
 import asyncio
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 
 from msgspec import structs
 
@@ -17,6 +16,7 @@ from failover.model.ids import ClusterName
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeResult, Received, Signal
 from failover.model.policy import Policy
 from failover.model.time import Now
+from failover.model.values import replace
 from failover.model.verdict import Judgement
 
 ProbeWithResult = tuple[ProbeDefinition, ProbeResult]

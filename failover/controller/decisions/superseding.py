@@ -6,7 +6,6 @@ once.
 
 from collections.abc import AsyncIterator, Callable, Collection, Iterable
 from contextlib import asynccontextmanager
-from dataclasses import replace
 
 from failover.controller.decisions.preemption import PREEMPTIBLE_KINDS, lost_clusters
 from failover.controller.state.context import Context
@@ -23,6 +22,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ChangeRecordsStep, ObjectStep
+from failover.model.values import replace
 from failover.model.verdict import Judgement
 from failover.planner.moves.failing_source import without_votes_from
 

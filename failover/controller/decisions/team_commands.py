@@ -5,7 +5,6 @@ for the team, and stored as the application's next numbered revision. Deploying 
 """
 
 import asyncio
-from dataclasses import replace
 
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.policies.policy_watcher import PolicySource
@@ -22,6 +21,7 @@ from failover.model.errors import Refused, UsageError
 from failover.model.ids import ApplicationName
 from failover.model.journal import PersonSaid
 from failover.model.reasons import Refusal
+from failover.model.values import replace
 from failover.policy import LoadResult
 from failover.policy.bundle import without_secret_digests
 from failover.policy.consequences import consequences_of

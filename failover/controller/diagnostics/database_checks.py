@@ -7,7 +7,6 @@ Covers the drivers' own checks, the database members' roles and histories, and t
 import asyncio
 import json
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import replace
 
 from failover.controller.state.databases import PROOF_PAUSE_S, PROOF_POLLS
 from failover.databases import OpenDrivers
@@ -25,6 +24,7 @@ from failover.model.policy import Policy, WorkloadRef
 from failover.model.ports import Clock, DatabaseDriver, HostLookup
 from failover.model.replication import ARCHIVING_S, MemberRole, MemberState, Replication
 from failover.model.text import without_name
+from failover.model.values import replace
 from failover.probes.host_lookup import SystemHostLookup
 
 QUERY_TIMEOUT_S = 10.0

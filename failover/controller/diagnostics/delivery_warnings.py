@@ -4,7 +4,6 @@ For example, a failover scales `web` in `west` from 4 to 6, but Git says `replic
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
 
 from failover.controller.diagnostics.ignore_rules import (
     AUTOSCALER,
@@ -20,6 +19,7 @@ from failover.model.delivery import Certainty, Delivery, Tool
 from failover.model.holds import HoldAbility
 from failover.model.inventory import ClusterInventory, PermissionProblem
 from failover.model.reverts import reverts_limits, reverts_replicas
+from failover.model.values import value_type
 
 TOOL_TERMS = {
     Tool.ARGO_CD: ("Argo CD", "Application", "at its next sync"),
@@ -43,7 +43,7 @@ HOLD_REMEDIES = {
 }
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class _RevertedObject:
     name: str
     kind: ScaledKind

@@ -1,12 +1,12 @@
 """The one rule with which each delivery tool leaves all replica counts alone, for clusters that cannot hold them, and its price."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from failover.model.delivery import Tool
+from failover.model.values import ordered_value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True, order=True)
+@ordered_value_type
 class ScaledKind:
     """A kind of workload or autoscaler, and the fields of its `spec` that a failover changes."""
 

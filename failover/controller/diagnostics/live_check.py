@@ -6,7 +6,6 @@ requesting `/readyz` anonymously, as vantages do. The vantages' votes come from 
 
 import asyncio
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -25,6 +24,7 @@ from failover.model.policy import FenceMode, Policy
 from failover.model.ports import Cluster, DNSZone, Sender
 from failover.model.records import CAPABILITIES, RecordType
 from failover.model.store_member import StoreMember
+from failover.model.values import replace
 from failover.planner.placement.eligibility import no_capacity
 from failover.status.document import ClusterRow, Status, VantageRow
 from failover.status.of_etcd import layout_warnings, member_warnings

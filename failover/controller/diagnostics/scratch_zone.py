@@ -9,7 +9,6 @@ import asyncio
 import secrets
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
@@ -27,6 +26,7 @@ from failover.model.policy import Policy
 from failover.model.reasons import Refusal
 from failover.model.records import FenceRecord, RecordChange, RecordSet, RecordType, ZoneChange, ZoneState
 from failover.model.scratch_names import SCRATCH, scratch_root
+from failover.model.values import replace
 from failover.model.zones import DNSName, Zone
 
 T = TypeVar("T")

@@ -6,7 +6,6 @@ differ from what `failover` last wrote according to its journal, for example aft
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from failover.controller.clock import SystemClock
@@ -25,12 +24,13 @@ from failover.model.journal import Run
 from failover.model.policy import Policy
 from failover.model.ports import DNSZone
 from failover.model.records import RecordSet, ZoneState, label_of
+from failover.model.values import value_type
 from failover.model.zones import Zone
 
 Drift = dict[ZoneName, tuple[str, ...]]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class JournaledRuns:
     """Every run in the journal. `unknown`: why the journal could not be read, "" if it was; drift is then unknown, not absent."""
 

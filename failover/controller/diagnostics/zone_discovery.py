@@ -7,7 +7,6 @@ name with such records gets `steer`: `failover` then turns the existing records 
 
 import asyncio
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from typing import Any
 
 from failover.controller.clock import SystemClock
@@ -39,6 +38,7 @@ from failover.model.policy import Application, OnShortage, Policy
 from failover.model.records import CAPABILITIES, SWITCHES, TTL_MAX_S, WIRE_TYPES, RecordSet, RecordType
 from failover.model.scratch_names import is_scratch
 from failover.model.text import join_abbreviated
+from failover.model.values import replace
 from failover.model.zones import DNSName, Publish, Zone
 
 Row = dict[str, Any]

@@ -10,7 +10,6 @@ A routing record (`member`) is one of a name's weighted or latency records.
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from enum import StrEnum
 from functools import partial
 from typing import Any
@@ -43,6 +42,7 @@ from failover.model.ports import DNSZone
 from failover.model.records import CAPABILITIES, FenceRecord, RecordSet
 from failover.model.scratch_names import scratch_root
 from failover.model.text import counted, without_name
+from failover.model.values import replace
 from failover.planner.records.weight_edits import with_weights
 
 PROPAGATION_TIMEOUT_S = 210.0

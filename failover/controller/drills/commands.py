@@ -7,7 +7,7 @@ and only checks that the loss could be handled. `began` is the drill's first jou
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from failover.controller.decisions.hold_commands import find_domain
@@ -40,6 +40,7 @@ from failover.model.journal import Entry, RunState
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.model.text import join_abbreviated, one_line
+from failover.model.values import replace, value_type
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.of_controllers import standby_problems
@@ -48,7 +49,7 @@ Execute = Callable[[api.Route[Any], Any, Caller], Awaitable[api.Data]]
 SENTENCE_MAX = 1000
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CheckedDrill:
     """The result of a drill's preflight checks.
 

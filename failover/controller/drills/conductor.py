@@ -8,7 +8,6 @@ with the drain first. A drill has `turned` once it was told to fail back.
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import replace
 from typing import assert_never
 
 from failover.controller.drills.clients import (
@@ -57,6 +56,7 @@ from failover.model.errors import Conflict, Refused, StoreError, UsageError
 from failover.model.journal import AbortRequested, Run
 from failover.model.plan import RunKind
 from failover.model.text import join_abbreviated, one_line
+from failover.model.values import replace
 from failover.supervision import cancel_and_wait, start_task
 
 POLL_EVERY_S, RETRY_S, WINDOW_S = 1.0, 5.0, 60.0

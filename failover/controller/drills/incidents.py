@@ -6,7 +6,6 @@ were at risk.
 """
 
 from collections.abc import Iterator
-from dataclasses import replace
 from datetime import datetime, timedelta
 
 from failover.controller.drills.clients import mono_of, recoveries_of
@@ -16,6 +15,7 @@ from failover.model.checks import ServiceState
 from failover.model.drills import DRILLS, IncidentMeasured, Lag, Recovery
 from failover.model.journal import Run
 from failover.model.service import ServiceReader
+from failover.model.values import replace
 
 RESOLVER_WAIT_S, TOO_OLD_S = 600.0, 900.0
 """Seconds after a run's end: how long to wait for resolvers, and the age at which the run is no longer measured."""

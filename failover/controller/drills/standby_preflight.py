@@ -1,7 +1,6 @@
 """Plans a drill with `how: standby`, and finds the reasons why it must not start."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 from failover.controller.decisions.checked_plan import check_plan, expected_outcome
 from failover.controller.state.context import Context
@@ -12,6 +11,7 @@ from failover.model.drills import DRILL_PREFIX, DrillBegan
 from failover.model.ids import Domain
 from failover.model.plan import Plan
 from failover.model.reasons import Refusal
+from failover.model.values import replace
 from failover.planner.standby_start import StandbyStart, plan_standby_start
 
 

@@ -8,7 +8,6 @@ controllers on etcd are refused if they return.
 import asyncio
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import replace
 
 from failover.controller.runs.apply_changes import effect_entry
 from failover.controller.runs.send import send
@@ -21,6 +20,7 @@ from failover.model.journal import IntentRecorded
 from failover.model.permit import Permit
 from failover.model.policy import FenceMode
 from failover.model.records import FenceRecord, RecordChange, ZoneChange, ZoneState
+from failover.model.values import replace
 from failover.status.controller_rows import Fences
 
 EVERY_S, RETRY_S = 0.5, 10.0

@@ -7,7 +7,6 @@ database or notifier, given as (kind, name). `peers.py` shares the results with 
 
 import asyncio
 from collections.abc import Callable, Collection, Iterable, Iterator
-from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 
@@ -23,6 +22,7 @@ from failover.model.rbac import MissingPermissions
 from failover.model.replication import FRESH_S
 from failover.model.text import one_line, without_name
 from failover.model.time import exponential_backoff_s
+from failover.model.values import value_type
 from failover.model.verdict import SignalState
 from failover.supervision import cancel_and_wait, start_task
 
@@ -36,7 +36,7 @@ SENTENCE_MAX, SENTENCES_MAX = 300, 8
 """Size limits for problem texts, which are written to etcd five times a second. Further unusable targets are only named."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Check:
     """A target's latest check. `problem`: "" if it passed. `began`, `due`: monotonic seconds. `failures`: consecutive failures."""
 

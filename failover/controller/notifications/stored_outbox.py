@@ -6,12 +6,12 @@ answers.
 """
 
 import asyncio
-from dataclasses import replace
 
 import msgspec
 
 from failover.controller.state.context import Context
 from failover.model.errors import Conflict, StoreError
+from failover.model.values import replace
 from failover.paging.outbox import Outbox, Thread, merge_outboxes
 from failover.supervision import cancel_and_wait, start_task
 

@@ -1,13 +1,13 @@
 """Carries out `failover notify test`: sends a test alert to the notifiers, and then its resolution."""
 
 import asyncio
-from dataclasses import replace
 from typing import TypedDict
 
 from failover.model.errors import TargetError, Throttled, UsageError
 from failover.model.notifier import Message, MessageEvent, Notifier
 from failover.model.policy import Policy
 from failover.model.ports import Clock, Sender
+from failover.model.values import replace
 from failover.paging.messages import message_of, notify_test_thread
 from failover.policy.lint.known_names import describe_unknown_name
 

@@ -2,13 +2,13 @@
 
 import json
 from collections.abc import Mapping
-from dataclasses import replace
 
 import msgspec
 
 from failover.kube.capacity.pod_requests import template_requests
 from failover.model.ids import ApplicationName
 from failover.model.objects import Manifest, Manifests
+from failover.model.values import replace
 
 
 def with_requests(found: Mapping[ApplicationName, Manifests]) -> dict[ApplicationName, Manifests]:

@@ -8,7 +8,6 @@ machine.
 import asyncio
 import json
 from collections.abc import Callable
-from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
@@ -23,6 +22,7 @@ from failover.model.ids import Epoch
 from failover.model.policy import Policy
 from failover.model.ports import Store, StoreReader
 from failover.model.reasons import Problem
+from failover.model.values import replace, value_type
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle
 from failover.policy.confinement import Confinement, load_bundle
@@ -35,7 +35,7 @@ NO_POLICY = Problem(file=STORE, sentence="holds no policy yet: upload one with `
 REVISIONS_KEY = "policy"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PolicyRevision:
     """The record of one policy push.
 

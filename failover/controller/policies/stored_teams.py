@@ -8,7 +8,6 @@ The document `team-pushes` holds the latest revision number of each application.
 
 import asyncio
 import json
-from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
@@ -17,13 +16,14 @@ from failover.model.errors import PolicyError, UsageError
 from failover.model.ids import Epoch
 from failover.model.ports import Store, StoreReader
 from failover.model.reasons import Problem
+from failover.model.values import value_type
 from failover.policy.teams.push import TeamPush
 
 INDEX_KEY = "team-pushes"
 REVISIONS_KEPT = 20
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class TeamRevision:
     """The record of one team push. `request` is the request's id. `undone` marks an administrator's `--undo-team-push`."""
 
@@ -40,7 +40,7 @@ class TeamRevision:
         return f"revision {self.number}, which {self.by} pushed at {self.at:%Y-%m-%d %H:%M:%S} UTC"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StoredPush:
     """One revision's content (`push`), and the `history` up to it. `push` is None before the first push, and after an undo."""
 

@@ -6,7 +6,6 @@ sends the change, and journals the effect (the outcome). A change has `landed` w
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
 from datetime import timedelta
 from typing import assert_never
 
@@ -49,6 +48,7 @@ from failover.model.objects import ObjectState
 from failover.model.permit import Permit
 from failover.model.reasons import Refusal
 from failover.model.steps import ScaleStep
+from failover.model.values import replace
 
 Completed = Callable[[Intent, Effect], Sequence[Entry]]
 """Further journal entries for a change that landed. A scale step is done at once, a record change must be verified first."""

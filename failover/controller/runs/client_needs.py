@@ -4,8 +4,6 @@ The safety rules use this before a run removes replicas or traffic: `shop` may l
 where its clients go.
 """
 
-from dataclasses import replace
-
 from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import ReadinessSnapshot
 from failover.execution.runs.address_runs import records_sent_since
@@ -13,6 +11,7 @@ from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
 from failover.model.policy import Application, Workload
 from failover.model.replicas import ReplicaMode
+from failover.model.values import replace
 from failover.planner.clients.service import Need, follows_names
 from failover.planner.databases.beside import restrict_to_region
 from failover.planner.fleet_view import published_values

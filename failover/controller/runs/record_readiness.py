@@ -2,7 +2,6 @@
 
 import asyncio
 from collections import defaultdict
-from dataclasses import replace
 from math import inf
 
 from failover.controller.runs.client_needs import with_needs
@@ -13,6 +12,7 @@ from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.journal import Run
 from failover.model.policy import WorkloadRef
 from failover.model.suspensions import AddressReason
+from failover.model.values import replace
 
 DEAD_WAIT_S, OTHER_WAIT_S = 1.0, 5.0
 """How long an API server may take. Clients of a dead address then go by the last inventory."""

@@ -7,7 +7,6 @@ the journal's record of a change about to be sent. If the response is lost, the 
 
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
-from dataclasses import replace
 
 from failover.controller.runs.added_clusters import refuse_if_none_ready
 from failover.controller.runs.apply_changes import (
@@ -60,6 +59,7 @@ from failover.model.records import (
     ZoneState,
 )
 from failover.model.steps import ChangeRecordsStep
+from failover.model.values import replace
 from failover.planner.records.suspended_values import concurrent, rebased
 
 VERIFY_EVERY_S, ANSWERED_EVERY_S = 0.1, 1.0

@@ -3,7 +3,6 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
 
 from failover.controller.state.context import Context
@@ -14,6 +13,7 @@ from failover.model.ids import ClusterName, Epoch, RunId
 from failover.model.journal import RunState
 from failover.model.permit import Permit
 from failover.model.text import counted, without_name
+from failover.model.values import replace
 from failover.planner.target.holds import needed_holds
 from failover.supervision import cancel_and_wait, start_task
 

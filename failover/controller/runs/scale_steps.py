@@ -8,7 +8,6 @@ remove replicas that are no longer needed.
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 
 from failover.controller.runs.apply_changes import apply_changes, done, read_back_entry
 from failover.controller.runs.kubernetes_events import EventWriter
@@ -31,6 +30,7 @@ from failover.model.plan import RunKind, releases_stuck
 from failover.model.reasons import Refusal
 from failover.model.replica_owner import Owner, SeenNumber, owner_of
 from failover.model.steps import Phase, ScaleField, ScaleStep, is_shed
+from failover.model.values import replace
 
 
 class ScaleSteps:

@@ -4,7 +4,6 @@ The `Intent` is the journal entry that announces the change, and the `Permit` sh
 change may or may not have been applied, the outcome is reported as unknown and never guessed (invariant I19).
 """
 
-from dataclasses import dataclass
 from typing import assert_never
 
 from failover.controller.state.context import Context
@@ -36,9 +35,10 @@ from failover.model.errors import (
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.objects import ObjectAction, ObjectState
 from failover.model.permit import Permit
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Effect:
     """The outcome of sending one change.
 

@@ -7,7 +7,6 @@ check, which `failover` derives by itself.
 
 import asyncio
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
 
 from failover.controller.runs.fresh_reads import FreshReads
 from failover.controller.state.context import Context
@@ -27,6 +26,7 @@ from failover.model.observation import Outcome, ProbeDefinition, ProbeResult
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.steps import ChangeRecordsStep, Step
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import published_values
 
 FAILURES_MIN = 3
@@ -39,7 +39,7 @@ PAUSE_S = 0.5
 COMPARED_MAX = 3
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class _Result:
     """The latest check before a step. `failures` counts the failed checks in a row, which began at `since_mono`."""
 

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Collection
-from dataclasses import replace
 from functools import partial
 
 from failover.controller.runs.target_checks import RECHECK_AFTER_S, check_now
@@ -12,6 +11,7 @@ from failover.model.checks import CheckFinding
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Application, WorkloadRef
 from failover.model.service import ServiceReader, ServiceState
+from failover.model.values import replace
 from failover.supervision import start_task
 
 

@@ -1,7 +1,5 @@
 """Turns the policy's drills into schedules for the calendar."""
 
-from dataclasses import replace
-
 from failover.controller.drills.readiness import older_controllers
 from failover.controller.state.context import Context
 from failover.execution.drills.selection import first_entry_for, next_domain
@@ -11,6 +9,7 @@ from failover.model.ids import ScheduleName
 from failover.model.journal import Entry, JobFinished
 from failover.model.policy import Policy
 from failover.model.schedule import JobKind, Schedule
+from failover.model.values import replace
 
 
 def schedules_of(policy: Policy) -> tuple[Schedule, ...]:

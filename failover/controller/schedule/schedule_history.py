@@ -7,7 +7,6 @@ that morning's start. `promises` in the store and `_times` in memory both hold t
 import asyncio
 import json
 from collections.abc import Iterable
-from dataclasses import dataclass
 from datetime import datetime
 
 from failover.model.codec import canonical_json, from_newer
@@ -15,11 +14,12 @@ from failover.model.errors import Conflict
 from failover.model.ids import Epoch
 from failover.model.ports import Store
 from failover.model.schedule import Schedule
+from failover.model.values import value_type
 
 CALENDAR_KEY = "calendar"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ScheduledTimes:
     """The times of one schedule, and since when they are in force."""
 
@@ -32,7 +32,7 @@ class ScheduledTimes:
         return (self.schedule, self.cron, self.timezone) == (schedule.name, schedule.cron, schedule.timezone)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SavedSchedule:
     """The stored form of all `ScheduledTimes`."""
 

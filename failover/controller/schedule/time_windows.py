@@ -7,7 +7,6 @@ applies it twice. A window that begins during an outage, a run or a pause waits 
 
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from failover.controller.schedule.jobs import Execute, JobRefused, require_idle
 from failover.controller.state.caller import Caller
@@ -20,6 +19,7 @@ from failover.model.errors import Conflict, FailoverError, Refused
 from failover.model.ids import ApplicationName, RunId
 from failover.model.journal import JobFinished, RunState
 from failover.model.policy import Application
+from failover.model.values import value_type
 from failover.policy.cron import CronError, first_due
 from failover.policy.windows import active_window
 from failover.status import document
@@ -29,7 +29,7 @@ CHECK_EVERY_S = 1.0
 RETRY_S = 30.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class AppliedWindow:
     """The time window that was last applied to an application.
 
@@ -41,7 +41,7 @@ class AppliedWindow:
     run: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SavedWindow:
     """The stored form of the applied windows."""
 

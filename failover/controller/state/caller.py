@@ -4,14 +4,14 @@ A remote user's change is journaled with a *receipt*, an entry that holds the re
 """
 
 import json
-from dataclasses import dataclass, replace
 from typing import Any
 
 from failover.model.journal import Entry, RequestAnswered
 from failover.model.user import User
+from failover.model.values import replace, value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Caller:
     """The sender of a command.
 

@@ -4,7 +4,7 @@ import asyncio
 import json
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import partial
 from typing import Any
@@ -62,6 +62,7 @@ from failover.model.snapshot import Snapshot
 from failover.model.suspension_waits import SuspensionWait
 from failover.model.telemetry import TelemetryEvent
 from failover.model.time import Now
+from failover.model.values import replace
 from failover.model.verdict import Judgement
 from failover.planner import Survivability, survivability
 from failover.planner.moves.failing_source import without_votes_from

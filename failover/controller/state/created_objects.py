@@ -1,10 +1,10 @@
 """Corrects a cluster's object inventory for objects that a failover has created since the inventory was read."""
 
 from collections.abc import Mapping
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.objects import ClusterObjects, ObjectRef
+from failover.model.values import replace
 
 
 def without_created(

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import replace
 
 from failover.kube.connection.responses import Forbidden, NoSuchPath
 from failover.model.cron_jobs import CronJobStep
@@ -12,6 +11,7 @@ from failover.model.journal import Run
 from failover.model.objects import ObjectRef
 from failover.model.ports import Cluster
 from failover.model.time import Now
+from failover.model.values import replace
 
 
 async def with_cron_jobs(

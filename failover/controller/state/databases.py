@@ -7,7 +7,6 @@ Every controller polls, so a standby controller has its own samples if the leade
 import asyncio
 import json
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
 
@@ -29,6 +28,7 @@ from failover.model.replication import (
     WriterRecord,
 )
 from failover.model.time import Now
+from failover.model.values import replace, value_type
 from failover.supervision import cancel_and_wait, start_task
 
 DATABASES_KEY = "databases"
@@ -39,7 +39,7 @@ STANDBY_POLL_DELAY_S = 0.6
 NOT_ASKED = "it has not answered since this controller started"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SavedDatabases:
     """The stored form of the last answers and times, without the samples. `mono`: the saving controller's monotonic time at `at`."""
 

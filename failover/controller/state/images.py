@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass, replace
 
 from failover.model.codec import canonical_json, from_newer
 from failover.model.ids import ApplicationName, ClusterName
@@ -10,6 +9,7 @@ from failover.model.image_history import ImageHistory, with_images, with_ready_r
 from failover.model.inventory import ClusterInventory
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.time import Now
+from failover.model.values import replace, value_type
 
 IMAGES_KEY = "images/"
 
@@ -17,7 +17,7 @@ Away = Collection[tuple[ClusterName, ApplicationName]]
 """The clusters from which a move or a suspension keeps an application's clients."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StoredImages:
     uid: str
     workloads: tuple[tuple[WorkloadRef, ImageHistory], ...]

@@ -5,11 +5,10 @@ Every controller, also a standby, holds the latest totals. An `order` is the id 
 new id discards the earlier totals.
 """
 
-from dataclasses import replace
-
 from failover.execution.drills.keep_alive import KeptSeries
 from failover.model.drills import DrillBegan
 from failover.model.observation import Observation, Outcome
+from failover.model.values import replace
 
 
 class KeptCounts:

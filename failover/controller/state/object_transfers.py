@@ -8,13 +8,13 @@ application's manifests.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 
 from failover.controller.state.context import Context
 from failover.kube.apply.object_permissions import plural_of
 from failover.model.deletion import is_namespace_or_crd
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Release, WantedObject
+from failover.model.values import replace
 
 
 def heirs_of(

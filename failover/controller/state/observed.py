@@ -6,7 +6,6 @@ Each has its own task, so that none waits for another. A failed read keeps the l
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import nullcontext, suppress
-from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeVar
 
@@ -31,6 +30,7 @@ from failover.model.policy import Application, FenceMode, Policy, WorkloadRef
 from failover.model.ports import Followable, InventoryFreshness
 from failover.model.reasons import if_rebuilt
 from failover.model.records import OwnedName, ServerAnswer, ZoneState
+from failover.model.values import replace, value_type
 from failover.policy.selection import FleetListings
 from failover.probes.cluster_state import nodes_result, read_error_result, workloads_result
 from failover.supervision import start_task
@@ -72,7 +72,7 @@ def workloads_signal(refs: Sequence[WorkloadRef], seen: ClusterInventory) -> Pro
     return workloads_result(refs, seen)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ObjectTrouble:
     """Why an application's objects could not be read in a cluster. `right`: the missing permission, if that is the cause."""
 
@@ -81,7 +81,7 @@ class ObjectTrouble:
     at_mono: float
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WorkloadSignal:
     """The latest health of a cluster's nodes, or of an application's workloads there, as the API server reports it."""
 

@@ -5,16 +5,16 @@ is one version of an application's manifests.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from datetime import datetime
 
 from failover.model.objects import ObjectRef, Release
+from failover.model.values import value_type
 
 DEPLOYS_KEPT = 20
 NAMED_MAX = 3
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PastDeploy:
     """One earlier deploy. `replaced` maps each changed object to the digests and replica counts that the deploy replaced."""
 

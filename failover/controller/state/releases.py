@@ -12,7 +12,7 @@ import json
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime
 from random import Random
 
@@ -25,6 +25,7 @@ from failover.model.objects import Manifest, Manifests, ObjectRef, Release, Want
 from failover.model.policy import Application, WorkloadRef
 from failover.model.ports import Store
 from failover.model.reasons import Problem
+from failover.model.values import replace, value_type
 from failover.policy.withheld import body_digest, digest_in
 
 RELEASE_KEY = "releases/"
@@ -38,7 +39,7 @@ PREVIOUS_MAX = 20_000
 NONE_PENDING: Mapping[ClusterName, str] = {}
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Deployed:
     """The version that was deployed last, and by whom.
 

@@ -7,7 +7,6 @@ cluster is used at once, and never written to a document, journal or log.
 
 import asyncio
 from collections.abc import Sequence
-from dataclasses import replace
 
 from failover.controller.state.autoscalers import held_minimum
 from failover.controller.state.context import Context
@@ -20,6 +19,7 @@ from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep
+from failover.model.values import replace
 from failover.policy.withheld import digest_in
 
 ANSWER_MAX_S = 10.0

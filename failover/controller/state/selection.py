@@ -6,7 +6,6 @@ The listings are stored with the inventories, so a new process knows what a lost
 import asyncio
 from collections.abc import Collection, Mapping
 from contextlib import suppress
-from dataclasses import replace
 
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
@@ -14,6 +13,7 @@ from failover.model.inventory import ClusterInventory
 from failover.model.listings import WorkloadListing
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.ports import Cluster
+from failover.model.values import replace
 from failover.planner.target.cluster_replicas import MovesAwaitingFailback
 from failover.planner.target.late_workloads import during_outage
 from failover.policy.selection import FleetListings, with_selected

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 
 from failover.health.traffic import reading_of
 from failover.model.errors import Rejected, TargetError, Unavailable
@@ -11,6 +10,7 @@ from failover.model.policy import Policy
 from failover.model.ports import Clock, MetricsReader
 from failover.model.promql import age_query
 from failover.model.traffic import Prometheus, QueryResults, Reading, RequestQueries, ResultSeries
+from failover.model.values import value_type
 
 QUERIES_PER_S, QUERIES_AT_ONCE = 30.0, 8
 """The limits of one controller for each source."""
@@ -19,7 +19,7 @@ PAUSE_MIN_S = 3 / QUERIES_PER_S
 DEADLINE_S = 8.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class MetricsQuestion:
     """One application at one source. `clusters`: each with the value of the source's cluster label."""
 

@@ -1,7 +1,6 @@
 """Records the leader's traffic history from each status, and says which of its documents are due for the store."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from math import inf
 
 from failover.controller.state.shares import DnsShares, dns_shares, share_points
@@ -19,6 +18,7 @@ from failover.model.traffic_history import (
     TrafficHistory,
     TrafficMark,
 )
+from failover.model.values import replace
 from failover.model.verdict import VerdictKind
 from failover.status.document import RecordRow, Status
 from failover.status.incident_rows import IncidentRow

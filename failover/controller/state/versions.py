@@ -6,7 +6,6 @@ the ledger's digest is used.
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import replace
 from datetime import UTC, datetime
 
 from failover.controller.state.releases import Releases
@@ -16,6 +15,7 @@ from failover.model.inventory import ClusterInventory
 from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Release, WantedObject
 from failover.model.policy import Policy
 from failover.model.snapshot import OtherVersion
+from failover.model.values import replace
 
 NEVER = datetime.max.replace(tzinfo=UTC)
 OtherVersions = Mapping[tuple[ClusterName, ApplicationName], OtherVersion]

@@ -2,8 +2,6 @@
 problems.
 """
 
-from dataclasses import replace
-
 from failover.controller.state.context import Context
 from failover.model.codec import to_plain
 from failover.model.database_steps import AwaitedMemberState, DatabaseStep, WaitDatabaseStep
@@ -12,6 +10,7 @@ from failover.model.ids import ClusterName
 from failover.model.journal import RunState, StepState
 from failover.model.replication import MemberRole
 from failover.model.steps import ChangeRecordsStep
+from failover.model.values import replace
 from failover.planner.databases.deciding import situations_of
 from failover.planner.databases.deposed import needs_new_clone, pending_fences
 from failover.planner.databases.findings import findings_of

@@ -5,7 +5,6 @@ Drift (`differences`) is a deviation from the desired state, for example a DNS r
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import replace
 
 from failover.controller.state.context import Context
 from failover.controller.state.stopped import stops_or_starts
@@ -20,6 +19,7 @@ from failover.model.journal import Run, RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.service import ApplicationPlace
+from failover.model.values import replace
 from failover.planner import DesiredState, DriftItem, find_drift
 from failover.planner.desired.dns_drift import removed_application_drift
 from failover.planner.desired.replica_drift import OverloadedCluster

@@ -5,7 +5,6 @@ out rather than missed or refused, and `stranded` if it ended without a complete
 """
 
 from collections.abc import Iterator
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from itertools import takewhile
 
@@ -18,6 +17,7 @@ from failover.execution.drills.report import drill_summary
 from failover.execution.drills.selection import next_domain
 from failover.model.codec import to_plain
 from failover.model.drills import Drill, DrillOutcome, IncidentMeasured, Lag, Recovery
+from failover.model.values import replace
 from failover.policy.cron import CronError, first_due
 from failover.status import drill_rows as rows
 

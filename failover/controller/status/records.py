@@ -1,10 +1,9 @@
 """The rows of `status` about an application's DNS names: their values, and each cluster's share of the clients."""
 
-from dataclasses import replace
-
 from failover.controller.state.observed import ObservedFleet
 from failover.model.baseline_records import Spares
 from failover.model.policy import Application
+from failover.model.values import replace
 from failover.model.zones import DNSName
 from failover.status.document import RecordRow
 

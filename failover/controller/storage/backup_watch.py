@@ -8,7 +8,6 @@ controller cannot write to the store.
 import asyncio
 import hmac
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
 
 import msgspec
@@ -20,6 +19,7 @@ from failover.model import api
 from failover.model.backups import BackupState
 from failover.model.errors import UsageError
 from failover.model.text import one_line
+from failover.model.values import replace
 from failover.policy.cron import CronError, first_due
 from failover.policy.text import NotText, decode_text
 

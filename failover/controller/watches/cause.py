@@ -1,12 +1,11 @@
 """Describes one reason for an alert about `failover` itself, such as a cluster that it cannot read or a silent vantage."""
 
-from dataclasses import dataclass
-
+from failover.model.values import value_type
 from failover.status.kind import Severity
 from failover.status.table import kind_of
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Cause:
     """One cause of a monitoring gap: something that keeps the controller from seeing or handling an outage.
 

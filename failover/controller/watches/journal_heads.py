@@ -10,19 +10,19 @@ was replaced, two vantages are needed: a single token must not stop automation.
 import hashlib
 import hmac
 from collections.abc import Iterator
-from dataclasses import dataclass
 from functools import lru_cache
 
 from failover.controller.state.context import Context
 from failover.controller.watches.cause import Cause
 from failover.model.ids import VantageName
 from failover.model.observation import VantageReport
+from failover.model.values import value_type
 
 SEAL_LENGTH = 16
 VANTAGES_NEEDED = 2
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class _Claim:
     """An entry that a vantage knows and this journal lacks. `holds`: describes what the journal has instead."""
 

@@ -5,13 +5,14 @@ waits until a cause has lasted, groups causes with the same reason into one aler
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from failover.controller.state.context import Context
 from failover.controller.watches.cause import Cause
 from failover.controller.watches.gap_causes import find_causes
 from failover.model.reasons import Problem
 from failover.model.time import Now
+from failover.model.values import replace
 from failover.model.verdict import Alert
 
 REPORT_AFTER_S = 20.0

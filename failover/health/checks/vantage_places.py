@@ -1,13 +1,14 @@
 """Knows which vantages share a region with a cluster. They bypass its network, and see the other regions through it."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Fleet
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class VantagePlaces:
     """`inside` has only the clusters that also have a quorum of vantages outside."""
 

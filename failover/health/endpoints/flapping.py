@@ -6,11 +6,11 @@ vantage may see it serve well. Only regular probes count, so each failure stands
 
 from bisect import bisect
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
 
 from failover.health.endpoints.log import REMEMBERED_S, VantageLog
 from failover.model.ids import ApplicationName, ClusterName, VantageName
 from failover.model.policy import Fleet
+from failover.model.values import value_type
 from failover.model.verdict import IntermittentFailure
 
 FAILED_SHARE_MIN, OTHER_REGIONS_RATIO_MAX = 1 / 3, 1 / 10
@@ -21,7 +21,7 @@ HYSTERESIS = 0.5
 """A finding lasts until it falls below this fraction of the limits. The same fraction suffices for a neighbour in its region."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class FlappingRule:
     """`logs`: those of one application, or of the clusters themselves. Probes before `since_mono` do not count."""
 

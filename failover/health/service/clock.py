@@ -5,7 +5,6 @@ failing cluster do not keep the clock running, because nobody can help them.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 
 from failover.health.checks.series import PAGE_AFTER_S
 from failover.health.service.onset import GAP_S, RELEARN_S, Onset
@@ -19,6 +18,7 @@ from failover.model.service import (
     ServiceReader,
     Strength,
 )
+from failover.model.values import replace, value_type
 
 BACKDATED_MAX_S = 20.0
 """How much of the wait for a page may precede the finding. The first failed request may have been a stray one."""
@@ -28,7 +28,7 @@ EMPTY_MIN_S = 20.0
 """Clusters are read at different moments, so a change to all of them can make one look empty for a while."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class FailureClock:
     """Times are monotonic seconds."""
 

@@ -4,7 +4,6 @@ Any failure outweighs any pass: if Prometheus counts failed checkouts in `west`,
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
 from failover.health.service.evidence import PlaceEvidence, failed_requests, failures_in
 from failover.health.service.onset import Onset, continued, faded
@@ -21,6 +20,7 @@ from failover.model.service import (
     ServiceState,
     Strength,
 )
+from failover.model.values import replace
 
 Onsets = Mapping[ClusterName, Onset]
 NOT_EXPECTED = "this cluster is not expected to serve the application now"

@@ -1,9 +1,9 @@
 """Remembers when an application began to fail in one cluster, whatever the cause."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
 
 from failover.model.service import FailureCause, FailureEvidence, Strength
+from failover.model.values import replace, value_type
 
 GAP_S = 20.0
 """A failure that is not seen for a moment, as between two runs, keeps its start."""
@@ -13,7 +13,7 @@ HIDDEN_S = 120.0
 """A failure keeps its start for up to this long while it cannot be observed: there is no leader, or replicas are unreadable."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Onset:
     """One unbroken period of failure. Times are monotonic seconds."""
 

@@ -4,11 +4,10 @@ A request goes either directly to one cluster, or "by name": the vantage resolve
 name servers, and asks the cluster that the answer points to.
 """
 
-from dataclasses import replace
-
 from failover.lab.fakes.resolver import InMemoryResolver
 from failover.model.ids import ClusterName
 from failover.model.observation import Outcome, ProbeDefinition, ProbeResult, Signal
+from failover.model.values import replace
 from failover.probes.by_name import AddressedRequest
 
 from .fleet import MAIN_WORKLOADS

@@ -7,7 +7,6 @@ or health checks.
 
 from collections import defaultdict, deque
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any, Protocol
 
 from failover.dnszones.steering.routing_records import RoutingRecord
@@ -22,6 +21,7 @@ from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
 from failover.model.records import RecordChange, RecordSet, RecordType, ZoneChange
+from failover.model.values import replace
 from failover.model.zones import Zone
 
 from . import trace

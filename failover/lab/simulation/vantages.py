@@ -8,7 +8,7 @@ vantages in steps of `STEP_S`.
 import heapq
 import random
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from itertools import count
 from typing import NamedTuple, Protocol
 
@@ -24,6 +24,7 @@ from failover.model.observation import (
 )
 from failover.model.policy import Policy
 from failover.model.rechecks import RECHECKS, rechecked_after
+from failover.model.values import replace
 
 from . import trace
 from .controller_processes import SimProcess

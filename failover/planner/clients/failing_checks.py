@@ -5,13 +5,13 @@ instead, `west` is used, but only as a last resort. A `part` holds one applicati
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.steps import ObjectStep, ScaleStep
+from failover.model.values import replace
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import failing_clusters, failing_while_away, last_resorts

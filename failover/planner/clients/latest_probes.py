@@ -1,17 +1,16 @@
 """Says whether a cluster answers right now, by the latest probe result of each vantage outside its region."""
 
-from dataclasses import dataclass
-
 from failover.model.ids import ClusterName, Subject
 from failover.model.observation import Outcome
 from failover.model.policy import Application, Fleet
+from failover.model.values import value_type
 from failover.model.verdict import Judgement, Verdict, VerdictKind, VoteView
 
 FAILED_PROBES_MIN = 2
 """A single failed probe may be a lost packet."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class LatestProbes:
     """Reads the latest probe results. A verdict follows them only after several probes, which takes up to half a minute."""
 

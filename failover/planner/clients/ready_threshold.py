@@ -3,11 +3,11 @@
 Waiting harms the clients that reach the dead address. Moving early harms the clients of clusters that are a few replicas short.
 """
 
-from dataclasses import replace
 from fractions import Fraction
 from math import ceil, floor
 
 from failover.model.policy import Application, OnShortage
+from failover.model.values import replace
 from failover.planner.clients.floor import floor_replicas
 
 MIN_READY_SHARE = Fraction(2, 3)

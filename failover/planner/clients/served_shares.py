@@ -6,13 +6,14 @@ clients fail before and half of them afterwards.
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from fractions import Fraction
 
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.policy import Application, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange
+from failover.model.values import replace, value_type
 from failover.planner.clients.latest_probes import LatestProbes
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import Need, service
@@ -27,7 +28,7 @@ ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
 """Ready replicas. A missing entry is unknown."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ServedShares:
     """Compares the share of one application's clients that is served before and after a DNS change.
 

@@ -6,12 +6,12 @@ policy, which the rest of the planner then follows.
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import replace
 from enum import Enum
 
 from failover.model.ids import ClusterName, DatabaseName, RegionName
 from failover.model.policy import Application, Fleet, PlacementRule, Policy
 from failover.model.snapshot import Snapshot
+from failover.model.values import replace
 from failover.planner.databases.situation import DatabaseSituation, WriterDecision
 
 STANDBY_GROUPS = 10

@@ -7,8 +7,6 @@ may be promoted without that. Applications with `beside: true` must be served in
 `homes` are the members that the writer has left and may fail back to.
 """
 
-from dataclasses import replace
-
 from failover.model.database_steps import PromotionMethod
 from failover.model.databases import part_name
 from failover.model.ids import ClusterName, DatabaseName
@@ -18,6 +16,7 @@ from failover.model.policy import Mode, Policy
 from failover.model.reasons import KEEPS_WRITER
 from failover.model.replication import MemberRole
 from failover.model.snapshot import Snapshot
+from failover.model.values import replace
 from failover.planner.databases.promoting import decide_after_loss, decide_manual_promotion
 from failover.planner.databases.situation import NO_WRITER, DatabaseSituation, WriterDecision, keep_writer
 from failover.planner.databases.switching import decide_switchover, is_aurora_in_a_lost_region

@@ -6,7 +6,6 @@ replaced without being demoted; fencing stops it from accepting writes. `found` 
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from failover.model.hosts import HOST_MISSING, HOST_REMEDY
 from failover.model.ids import ClusterName
@@ -14,6 +13,7 @@ from failover.model.reasons import Refusal
 from failover.model.replication import ARCHIVING_S, FRESH_S, MemberRole
 from failover.model.snapshot import Snapshot
 from failover.model.text import capitalised
+from failover.model.values import value_type
 from failover.planner.databases.deposed import describe_diverged_writes, pending_fences, rejoin_advice
 from failover.planner.databases.evidence import is_seen_without_writer
 from failover.planner.databases.promoting import command_for_writer
@@ -37,7 +37,7 @@ SLOW_DEMOTION_S = 25.0
 """A demotion that takes longer than this is reported."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DatabaseFinding:
     """One problem of a database. `member`: "" if the whole database is affected. `pages`: a person is needed now."""
 

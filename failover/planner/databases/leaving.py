@@ -5,10 +5,10 @@ they also leave the healthy `east-2`. Other applications leave only the lost clu
 """
 
 from collections.abc import Callable, Collection
-from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Application
+from failover.model.values import replace
 from failover.planner.databases.situation import WriterDecision
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import ApplicationSteps

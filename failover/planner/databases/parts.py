@@ -6,7 +6,6 @@ unchanged if the move is blocked. `decision.way` says how the new writer is prom
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import replace
 
 from failover.model.database_steps import DatabaseMove, PromotionMethod, WaitServedStep
 from failover.model.databases import part_name
@@ -16,6 +15,7 @@ from failover.model.policy import TrafficOrder
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleField, ScaleStep, Step, WaitReadyStep
+from failover.model.values import replace
 from failover.planner.databases.beside import unfenced_regions
 from failover.planner.databases.following import following_steps
 from failover.planner.databases.situation import WriterDecision

@@ -4,7 +4,6 @@ In the code, a "copy" is a standby database, and a "deposed" member is an old pr
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 from datetime import datetime
 
 from failover.model.database_steps import PromotionMethod
@@ -15,6 +14,7 @@ from failover.model.policy import Application, Mode, Policy
 from failover.model.reasons import Refusal
 from failover.model.replication import ARCHIVING_S, DatabaseState, MemberRole, MemberState
 from failover.model.time import Now
+from failover.model.values import value_type
 from failover.model.verdict import Judgement
 
 NO_WRITER = "no-writer"
@@ -22,7 +22,7 @@ NO_WRITER = "no-writer"
 OVERRIDABLE = ("copy-behind", "writer-answers", HOST_MISSING)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DatabaseSituation:
     """One database's policy, observed state and cluster health. `assumed_down`: clusters that a what-if plan treats as lost."""
 
@@ -169,7 +169,7 @@ class DatabaseSituation:
         return f"failover database rejoin {self.name} --member {cluster} --watch"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WriterDecision:
     """Says whether and how a plan moves a database's writer (primary).
 

@@ -4,7 +4,6 @@ The result says which standby database would take over, whether that needs a per
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, replace
 from datetime import datetime
 
 from failover.model.database_steps import PromotionMethod
@@ -12,11 +11,12 @@ from failover.model.databases import Driver
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName
 from failover.model.policy import Mode
 from failover.model.replication import ESTIMATE_AGE_MAX_S
+from failover.model.values import replace, value_type
 from failover.planner.databases.promoting import decide_after_loss
 from failover.planner.fleet_view import FleetView
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class LostWriter:
     """The effect of losing one writer. `copy`: the standby database that would take over, if any. `safe_until`: its recovery
     point. `automatic`: no person is needed.

@@ -5,13 +5,13 @@ beside it. In a planned switchover, the reverse holds too. Two helpers then tidy
 """
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import replace
 
 from failover.model.database_steps import PromotionMethod
 from failover.model.ids import StepId
 from failover.model.plan import ApplicationPlan
 from failover.model.reasons import Refusal
 from failover.model.steps import Step
+from failover.model.values import replace
 
 
 def propagate_refusals(parts: Sequence[ApplicationPlan]) -> tuple[ApplicationPlan, ...]:

@@ -1,11 +1,10 @@
 """Defines `DriftItem`: one deviation from an application's desired state, such as a deleted DNS record, for `status` to report."""
 
-from dataclasses import dataclass
-
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.values import value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DriftItem:
     """One instance of drift. `command` corrects it. `failing`: clusters that get clients and do not serve them."""
 

@@ -8,7 +8,7 @@ each cluster whether it should get clients.
 """
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from failover.model.dns_names import absolute_name, baseline_txt_name, canonical_value
 from failover.model.dropped_names import NameKey, dropped_names, release_command, subject_of
@@ -20,6 +20,7 @@ from failover.model.policy import Application, Policy
 from failover.model.records import RecordSet
 from failover.model.snapshot import Snapshot
 from failover.model.text import join_abbreviated
+from failover.model.values import replace
 from failover.model.zones import DNSName
 from failover.planner.desired.difference import DriftItem
 from failover.planner.desired.names import Duties, TrafficDuty, duties_of, owners_of, should_leave

@@ -1,13 +1,13 @@
 """Finds the workloads that the policy lists and that exist in no cluster, for example after Argo CD has renamed one."""
 
 from collections.abc import Collection, Iterator
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.reasons import WORKLOAD_MISSING, Refusal
 from failover.model.text import join_abbreviated
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.lone_workloads import lost_with
 from failover.planner.steps.builder import ApplicationSteps

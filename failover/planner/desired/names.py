@@ -7,13 +7,14 @@ belongs in DNS. With no replica it is `EMPTY`, and with only some of the require
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.records import RecordType
+from failover.model.values import value_type
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
@@ -42,7 +43,7 @@ class TrafficDuty(Enum):
         return self not in (TrafficDuty.SERVES, TrafficDuty.EITHER)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class AfterPlan:
     """A plan's effects. `replicas`: the counts afterwards. `returning`: clusters that fail back. `renewed`: clusters that get the
     desired version.

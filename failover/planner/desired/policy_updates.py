@@ -6,7 +6,6 @@ unlisted workload, or remove or deploy a missing one.
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from difflib import SequenceMatcher
 from fnmatch import fnmatchcase
 
@@ -16,6 +15,7 @@ from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy, Workload, WorkloadRef
 from failover.model.policy_update import PolicyUpdate, UpdateKind
 from failover.model.snapshot import Snapshot
+from failover.model.values import value_type
 from failover.model.workload_kinds import ROLLOUT
 from failover.planner.desired.missing_workloads import missing_workloads
 from failover.planner.fleet_view import view_fleet
@@ -26,7 +26,7 @@ SIMILARITY_MIN = 0.6
 """Two names count as similar at this `difflib` ratio or above. `web` and `web-v2` have 0.67."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Unlisted:
     """A workload that no application lists. `application`: the first one with workloads of its kind in its namespace.
 

@@ -1,11 +1,11 @@
 """Asks the planner whether a command would change anything, so that `status` offers none that does nothing."""
 
 from collections.abc import Collection, Sequence
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
 from failover.model.steps import ScaleStep
+from failover.model.values import replace
 from failover.planner.desired.difference import DriftItem
 from failover.planner.failback.shared_capacity import plan_failbacks
 from failover.planner.fleet_view import FleetView

@@ -6,7 +6,7 @@ those of another version are applied; fields edited by hand are left to a deploy
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from failover.model.ids import ClusterName, StepId
 from failover.model.objects import ClusterObjects, JobScope, Release, WantedObject
@@ -15,6 +15,7 @@ from failover.model.policy import Application, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.steps import ScaleStep, Step
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 from failover.planner.desired.names import ReplicaCounts
 from failover.planner.desired.served_release import missed_release
 from failover.planner.fleet_view import FleetView
@@ -31,7 +32,7 @@ VERSION = "version"
 """The rule that a person overrides to leave a cluster with the version that it has."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class VersionUpdate:
     """The object changes for each cluster that lacks the desired version. `refusals`: why some clusters cannot get that version."""
 

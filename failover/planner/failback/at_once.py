@@ -3,12 +3,12 @@
 The replacement replicas stay, and are removed later like pre-scaled ones.
 """
 
-from dataclasses import replace
 from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application
+from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service

@@ -9,7 +9,6 @@ domains stay evacuated.
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass, replace
 from fractions import Fraction
 
 from failover.model.ids import ClusterName
@@ -17,6 +16,7 @@ from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import need_during_drain, service
 from failover.planner.desired.names import AfterPlan, duties_of, serving_workloads
@@ -53,7 +53,7 @@ OVERLOAD_MAX = Fraction(5, 100)
 """A cluster that the policy no longer lists stays in DNS if this share of the clients would otherwise find too few replicas."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ApplicationFailback:
     """One application's part of the plan, and the targets that it reaches."""
 

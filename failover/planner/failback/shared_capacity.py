@@ -6,7 +6,6 @@ application's steps, and an earlier tier means a higher priority.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.plan import Shed
@@ -14,6 +13,7 @@ from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
 from failover.model.resources import minus, replicas_that_fit, total
 from failover.model.steps import Phase, ScaleStep
+from failover.model.values import replace
 from failover.planner.failback.failback import ApplicationFailback, plan_failback
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer, replica_requests

@@ -3,11 +3,10 @@
 Each cluster gets what its share of the clients needs. If the policy prefers some clusters, the others get two thirds of that.
 """
 
-from dataclasses import replace
-
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Strategy, TrafficOrder
+from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import replicas_for_shares, service
 from failover.planner.fleet_view import FleetView

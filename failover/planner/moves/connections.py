@@ -5,12 +5,12 @@ requests fail once the last replica there has stopped. `connectionDrain` delays 
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import replace
 
 from failover.model.ids import ApplicationName, StepId
 from failover.model.plan import Plan, RunKind, releases_stuck
 from failover.model.steps import Phase, ScaleField, ScaleStep, WaitStep
 from failover.model.text import exact_duration, join_abbreviated
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.steps.builder import ApplicationSteps, ids

@@ -3,13 +3,14 @@
 The plan is reused only if its inputs are effectively unchanged: the policy, and the `Snapshot` of health, DNS and workloads.
 """
 
-from dataclasses import dataclass, fields, replace
+from dataclasses import fields
 
 from failover.model.inventory import ClusterInventory, WaitCause, WorkloadState
 from failover.model.plan import Plan
 from failover.model.policy import Policy
 from failover.model.service import ServiceReader, failures_for
 from failover.model.snapshot import Snapshot
+from failover.model.values import replace, value_type
 from failover.planner.clients.latest_probes import LatestProbes
 
 COMPARED_SEPARATELY = frozenset(
@@ -20,7 +21,7 @@ respond to a loss never read them.
 """
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class EarlyPlan:
     """A plan, and what it was made from."""
 

@@ -1,12 +1,12 @@
 """Lets a person drain a region that partly fails: neither its vantages nor its API servers may keep the clients there."""
 
 from collections.abc import Collection
-from dataclasses import replace
 
 from failover.model.ids import ClusterName, VantageName
 from failover.model.plan import RunKind
 from failover.model.policy import Fleet
 from failover.model.reasons import KEEPS_WRITER, SOURCE_UNREACHABLE, Refusal
+from failover.model.values import replace
 from failover.model.verdict import Judgement, SignalState, SignalView, Verdict, VerdictKind, Vote
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import ApplicationSteps

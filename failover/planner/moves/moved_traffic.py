@@ -5,11 +5,11 @@ the application. The result is a `Traffic`, which holds the DNS record changes.
 """
 
 from collections.abc import Collection
-from dataclasses import replace
 from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, OnShortage
+from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.served_shares import CLEARLY_WORSE
 from failover.planner.clients.service import service, service_at

@@ -7,7 +7,6 @@ started elsewhere. A step's `needs` are the steps that must finish first.
 
 from collections import Counter
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, replace
 from math import ceil
 
 from failover.model.dns_names import canonical_value
@@ -16,6 +15,7 @@ from failover.model.plan import RunKind, Shed
 from failover.model.policy import Application, OnShortage, TrafficOrder, WorkloadRef
 from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import Phase, ScaleStep, Step
+from failover.model.values import replace, value_type
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE, patience_s, ready_before_clients_move
 from failover.planner.fleet_view import FleetView
@@ -28,7 +28,7 @@ from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
 ZonedChanges = tuple[tuple[ZoneName, RecordChange], ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StepOrder:
     """Builds the steps of one application from its workloads' `moves` and its DNS changes (`traffic`).
 

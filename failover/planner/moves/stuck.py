@@ -1,11 +1,11 @@
 """Finds replicas that have waited too long to become ready. These "stuck" replicas count as lost and are placed elsewhere."""
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import ClusterInventory, WaitCause, WaitingReplicas, WorkloadState
 from failover.model.policy import Application, ClusterEntry, Policy, Workload, WorkloadRef
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 
 NO_NODE_S, NO_NODE_ON_DEMAND_S = 30.0, 300.0

@@ -6,7 +6,6 @@ cluster, and `owned` is failover's record of an object that it manages.
 """
 
 from collections.abc import Sequence
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.objects import (
@@ -25,6 +24,7 @@ from failover.model.plan import ObjectRow
 from failover.model.policy import Application
 from failover.model.steps import WaitReadyStep
 from failover.model.text import join_abbreviated
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.comparison import rows_of
 from failover.planner.objects.creation import ADOPT

@@ -6,7 +6,7 @@ manifests. Workloads that serve the application's Kubernetes webhooks start firs
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import WorkloadState
@@ -25,6 +25,7 @@ from failover.model.scheduling import ANYWHERE, Scheduling
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ObjectStep, ScaleStep, Step
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 from failover.planner.objects.comparison import rows_of
 from failover.planner.objects.object_steps import (
     ClusterSteps,
@@ -45,7 +46,7 @@ ADOPT = "not-ours"
 """The rule that a person overrides to adopt an object that failover did not create."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WebhookServers:
     """The workloads that serve an application's webhooks in one cluster. `stopped`: the servers, and workloads they need, at 0
     replicas.
@@ -55,7 +56,7 @@ class WebhookServers:
     stopped: tuple[WorkloadRef, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CreatableObjects:
     """`missing`: the absent objects that can be created in each cluster. `impossible`: why creation is impossible in other
     clusters.

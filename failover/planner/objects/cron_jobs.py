@@ -6,7 +6,6 @@ plan steps, and a `Release` the objects of one version of its manifests.
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, replace
 
 from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep, suspension_part_name
 from failover.model.database_steps import AwaitedMemberState, WaitDatabaseStep
@@ -17,6 +16,7 @@ from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep, Step, WaitReadyStep
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.event_consumers import consumer_moves, consumer_refs, with_consumer_move
 from failover.planner.objects.serving import serving_clusters
@@ -26,7 +26,7 @@ from failover.planner.steps.builder import ApplicationSteps, ids, with_dependenc
 LEAVING_RUNS = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class CronJobMove:
     """The planned move of one CronJob.
 

@@ -8,7 +8,6 @@ cluster. `open_to` lists the clusters whose count may change now.
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 from math import ceil
 
 from failover.model.ids import ApplicationName, ClusterName
@@ -17,6 +16,7 @@ from failover.model.objects import Release
 from failover.model.policy import Application, PlacementRule, Workload, WorkloadRef
 from failover.model.service import ServiceReader
 from failover.model.text import join_abbreviated
+from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service

@@ -4,19 +4,20 @@
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.drained import empty_drained_clusters
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.together.partially_running import describe_partial_clusters, partial_clusters
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReplicaDivision:
     """The replicas of one workload in each cluster, `before` and `after` a deploy.
 

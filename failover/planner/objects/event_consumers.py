@@ -6,7 +6,6 @@ there is no load. They share the step and state types of CronJobs. A `part` hold
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
 
 from failover.model.cron_jobs import CronJobStep
 from failover.model.ids import ClusterName, StepId
@@ -15,6 +14,7 @@ from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application
 from failover.model.steps import ObjectStep, Phase, ProveGoneStep, ScaleStep, Step, WaitObjectStep
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 from failover.planner.clients.needs import clients_in
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
@@ -24,7 +24,7 @@ from failover.planner.steps.builder import ApplicationSteps, ids
 from failover.planner.together.groups import scales_to_zero
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ConsumerMove:
     """The clusters in which one ScaledJob or ScaledObject has to be resumed, and those in which it has to be paused."""
 

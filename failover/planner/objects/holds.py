@@ -5,7 +5,6 @@ A `Release` holds the version's objects, a `reading` those found in a cluster, a
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.objects import (
@@ -21,6 +20,7 @@ from failover.model.objects import (
 from failover.model.plan import ObjectRow
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.objects.comparison import is_replaceable, rows_of

@@ -1,7 +1,7 @@
 """Decides where the Jobs and hooks of a deploy run: in each cluster, once in the fleet, or only at an install or an upgrade."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import (
@@ -17,11 +17,12 @@ from failover.model.objects import (
 )
 from failover.model.plan import ObjectRow
 from failover.model.reasons import Refusal
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.object_steps import ObjectWork, object_step, wait_step
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class OnceJobs:
     """Says in which cluster each Job runs that must run only once in the fleet, such as a database migration.
 

@@ -6,7 +6,7 @@ webhook is registered. The order is expressed in each step's `needs`: the steps 
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from itertools import groupby
 
 from failover.model.ids import ApplicationName, ClusterName, StepId
@@ -24,6 +24,7 @@ from failover.model.objects import (
 from failover.model.plan import ObjectRow
 from failover.model.policy import WorkloadRef
 from failover.model.steps import DryRunStep, ObjectStep, Phase, WaitObjectStep, WaitReadyStep
+from failover.model.values import replace, value_type
 
 PARALLEL_CHAINS = 32
 """The number of parallel chains in which one stage's objects are changed. This bounds each step's list of dependencies."""
@@ -76,7 +77,7 @@ def wait_step(application: ApplicationName, cluster: ClusterName, ref: ObjectRef
     )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ObjectWork:
     """Holds the steps for one object in one cluster, before they are ordered.
 
@@ -98,7 +99,7 @@ class ObjectWork:
         return bool(self.replaces) and (ref.stage == WORKLOADS or ref.workload is not None)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ClusterSteps:
     """Holds the ordered steps of one cluster, and the points in that order that the rest of the plan can wait for.
 

@@ -5,7 +5,6 @@ says why. A division (`ReplicaDivision`) holds one workload's replicas per clust
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
 from failover.model.autoscaler_names import autoscaler_text
 from failover.model.ids import ClusterName
@@ -14,6 +13,7 @@ from failover.model.objects import ClusterObjects
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.text import join_abbreviated
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.division_result import ReplicaDivision
 

@@ -6,7 +6,6 @@ application, its `heir`. A namespace or CRD is kept if another application's man
 """
 
 from collections.abc import Collection
-from dataclasses import dataclass, replace
 
 from failover.model.deletion import holds_data, is_namespace_or_crd
 from failover.model.ids import ApplicationName
@@ -20,13 +19,14 @@ from failover.model.objects import (
     OwnedObject,
 )
 from failover.model.plan import ObjectRow, RunKind
+from failover.model.values import replace, value_type
 from failover.planner.objects.deletion_safety import owners_of_data, why_it_stays
 
 NOT_LISTED = Listing(unknown=("the objects that it contains could not be listed",))
 KEPT_BY_CHART = "the object has the annotation `helm.sh/resource-policy: keep`"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RemovalDecision:
     """The decision for one object. `action` is None if the object stays managed by failover. `data`: deleting the object loses
     data.

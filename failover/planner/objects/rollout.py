@@ -5,12 +5,12 @@ creates objects goes to all clusters at once.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName, StepId
 from failover.model.objects import ObjectAction, ObjectRef, Release
 from failover.model.policy import Application, PlacementRule
 from failover.model.steps import ObjectStep, Phase, WaitObjectStep, WaitReadyStep
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.object_steps import ChainStep, ClusterSteps
 from failover.planner.steps.builder import Builder, ReadyTarget
@@ -21,7 +21,7 @@ Steps = Mapping[ClusterName, ClusterSteps]
 Waves = list[list[ClusterName]]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WatchedObjects:
     """The objects that show whether a version works in one cluster.
 

@@ -5,7 +5,6 @@ serves no client, so plans count the cluster as empty but never remove the repli
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import WorkloadState
@@ -13,6 +12,7 @@ from failover.model.objects import WantedObject, WebhookRole
 from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.steps import Phase, ScaleField, ScaleStep, Step, WaitReadyStep
+from failover.model.values import replace
 
 WorkloadAt = tuple[ClusterName, WorkloadRef]
 StatesByPlace = Mapping[WorkloadAt, WorkloadState]

@@ -6,7 +6,7 @@ lazily, because `status` and most commands place nothing.
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from typing import TYPE_CHECKING
 
 from failover.model.ids import ApplicationName, ClusterName
@@ -14,6 +14,7 @@ from failover.model.inventory import ClusterInventory, WorkloadState
 from failover.model.plan import Shed
 from failover.model.policy import Application, ClusterEntry, Mode, OnShortage, Workload
 from failover.model.resources import MEMORY, Resources, replicas_that_fit, total
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import (
     Eligibility,
@@ -44,7 +45,7 @@ ROUNDS_MAX = 3
 """The limit on repeated solves. Replicas that still do not fit are later reported as unable to start."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class JointPlacement:
     """The placement of all cases, computed together.
 

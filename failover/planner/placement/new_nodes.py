@@ -4,9 +4,9 @@ A `case` is one workload's placement request.
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
+from failover.model.values import replace
 from failover.planner.moves.losses import PlacementRequest, replica_requests
 from failover.planner.placement.free_capacity import FreeCapacity
 

@@ -8,13 +8,13 @@ floor is the percentage of the needed replicas that must be ready.
 
 import re
 from collections.abc import Collection
-from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.plan import Placement, RunKind
 from failover.model.policy import Application, PlacementRule, Workload
 from failover.model.replicas import ReplicaMode
+from failover.model.values import replace, value_type
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.service import Service
 from failover.planner.fleet_view import FleetView
@@ -25,7 +25,7 @@ from failover.planner.placement.eligibility import application_down_refusal, clo
 from failover.planner.steps.release_stuck import StuckRelease, stuck_to_release
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Addition:
     """One cluster that gets more replicas. `before` and `after` are totals."""
 
@@ -43,7 +43,7 @@ class Addition:
         return self.after - self.before
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Move:
     """Describes the placement of one workload: its lost replicas, the clusters that replace them, and every cluster's count
     afterwards.

@@ -5,10 +5,10 @@ with rules about nodes may still get more than their nodes hold, or their quota 
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.scheduling import ANYWHERE
+from failover.model.values import replace
 from failover.planner.moves.losses import PlacementRequest, replica_requests
 from failover.planner.placement.engine.problem import EngineProblem, SiteRule
 from failover.planner.placement.free_capacity import FreeCapacity

@@ -1,12 +1,12 @@
 """Tells a shortage of capacity from a lack of knowledge: a cluster without a recent inventory takes no replicas, but is not full."""
 
 from collections.abc import Iterable
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import describe_unknown_capacity
 from failover.model.plan import ApplicationPlan
 from failover.model.reasons import SHORTAGES, Refusal
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import cordon_of
 

@@ -1,7 +1,6 @@
 """Turns orders to suspend or restore addresses into DNS steps. `planner/suspensions/` decides which orders to give."""
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import replace
 
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind, ZoneName
@@ -18,6 +17,7 @@ from failover.model.suspensions import (
     Suspensions,
     reachable_percent,
 )
+from failover.model.values import replace
 from failover.model.zones import DNSName
 from failover.planner.desired.versions import refuse_missed_release
 from failover.planner.fleet_view import FleetView

@@ -5,7 +5,6 @@ comes nearest, and reports the resulting share. `home` values are the record val
 """
 
 from collections.abc import Collection
-from dataclasses import dataclass, replace
 from fractions import Fraction
 
 from failover.model.dns_names import absolute_name, canonical_value
@@ -16,6 +15,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.records import FULL_WEIGHT, TTL_MAX_S, RecordChange, RecordSet
 from failover.model.steps import Step
+from failover.model.values import replace, value_type
 from failover.model.zones import DNSName
 from failover.planner.desired.names import Duties, desired_values, owners_of
 from failover.planner.desired.routing_weights import desired_record_set
@@ -47,7 +47,7 @@ from failover.planner.records.weight_edits import scaled_weight, with_weights
 from failover.planner.steps.builder import Builder
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Stage:
     """Changes made together, by zone. `real_percent`: the share that results, by zone."""
 
@@ -56,7 +56,7 @@ class Stage:
     reason: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Ramp:
     """All stages of one application's return. `net`: the whole change, from the present values to the last stage."""
 
@@ -67,7 +67,7 @@ class Ramp:
     held_back: tuple[Refusal, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class _RecordRamp:
     """Holds the ramp of one DNS name: its current record set (`held`) and its record set at each stage. Variables call it `way`."""
 

@@ -1,7 +1,6 @@
 """Plans the DNS changes that remove the clusters being left (`sources`) and add the clusters that now serve the application."""
 
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import partial
 
@@ -14,6 +13,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.records import FULL_WEIGHT, RecordChange, RecordSet, RecordType
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 from failover.model.zones import DNSName, Publish
 from failover.planner.clients.served_shares import PROBE_OVERRIDES
 from failover.planner.fleet_view import FleetView
@@ -22,7 +22,7 @@ from failover.planner.records.addresses import failing_values, publishable
 from failover.planner.records.record_weights import client_shares, shares_sentence, with_sources_off
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Traffic:
     """Record changes of one application by zone. `served`: those of the new values that lead to a serving cluster.
     `refusal`: why none of its traffic can move. `held_back`: why some names wait while others change.

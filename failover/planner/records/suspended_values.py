@@ -4,7 +4,6 @@ Suspensions take no lock, so a record set may change between a run's plan and it
 """
 
 from collections.abc import Collection, Iterable
-from dataclasses import replace
 from datetime import timedelta
 from fractions import Fraction
 
@@ -23,6 +22,7 @@ from failover.model.suspensions import (
     Suspensions,
     reachable_percent,
 )
+from failover.model.values import replace
 from failover.planner.databases.deciding import LEAVING_RUNS
 from failover.planner.records.weight_edits import scaled_weight, switched_off, with_weights, without
 

@@ -2,11 +2,11 @@
 
 import math
 from collections.abc import Collection, Mapping
-from dataclasses import replace
 from fractions import Fraction
 
 from failover.model.members import BaselineWeight, Weight
 from failover.model.records import FULL_WEIGHT, RecordSet
+from failover.model.values import replace
 
 WEIGHT_DIGITS = 6
 """The number of decimal places in a fractional weight."""

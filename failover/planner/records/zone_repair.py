@@ -7,7 +7,6 @@ that record. `held` is the record set that the zone has now.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
 
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName, ZoneName
@@ -16,6 +15,7 @@ from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, OnShortage, Workload, WorkloadRef
 from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import ChangeRecordsStep
+from failover.model.values import replace, value_type
 from failover.model.zones import DNSName
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.needs import clients_in, need_of
@@ -45,7 +45,7 @@ from failover.planner.steps.builder import Builder
 from failover.planner.together.groups import runs_in_each
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class _ZoneRepairPart:
     plan: ApplicationPlan
     steps: tuple[ChangeRecordsStep, ...] = ()

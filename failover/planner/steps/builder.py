@@ -6,7 +6,7 @@ that two plans name the same effect by the same id. A single writer is a workloa
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.codec import digest
@@ -27,6 +27,7 @@ from failover.model.steps import (
     WaitReadyStep,
     WaitStep,
 )
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 
 WAIT_MARGIN_S = 5.0
@@ -39,7 +40,7 @@ TTL_WAIT_REASON = (
 ReadyTarget = tuple[ClusterName, WorkloadRef, int]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ApplicationSteps:
     """One application's part of a plan with its steps; no steps if it is left out."""
 
@@ -49,7 +50,7 @@ class ApplicationSteps:
     """Clusters that the plan leaves too few replicas for their clients, each with the least that it needs."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Resize:
     """One workload in one cluster goes from `before` to `after` replicas."""
 
@@ -79,7 +80,7 @@ class Resize:
         )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Builder:
     """Builds the steps of one application."""
 

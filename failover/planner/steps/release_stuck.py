@@ -4,17 +4,16 @@ For example, an evacuation added two replicas in `west`, where they stay Pending
 is scaled back. A `case` is one workload's placement request.
 """
 
-from dataclasses import dataclass
-
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
+from failover.model.values import value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest
 from failover.planner.moves.stuck import replicas_in, waiting_reason
 from failover.planner.target.cluster_replicas import cluster_replicas
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class StuckRelease:
     """A cluster that shrinks to `after` replicas, because the rest cannot start there. `why`: in the words of its scheduler."""
 

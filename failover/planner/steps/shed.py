@@ -5,11 +5,11 @@ A shed step scales down a less important workload to free capacity. For example,
 """
 
 from collections.abc import Iterable
-from dataclasses import replace
 
 from failover.model.ids import ClusterName, StepId
 from failover.model.policy import WorkloadRef
 from failover.model.steps import Step, is_shed
+from failover.model.values import replace
 
 
 def renumber_shed_steps(steps: Iterable[Step]) -> tuple[Step, ...]:

@@ -3,12 +3,11 @@
 The last step of a chain keeps the original id, so steps that need it wait for the whole chain.
 """
 
-from dataclasses import replace
-
 from failover.model.ids import StepId
 from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ScaleStep, Step
 from failover.model.text import counted
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import ApplicationSteps
 

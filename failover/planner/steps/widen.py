@@ -6,7 +6,6 @@ returns.
 """
 
 from collections.abc import Sequence
-from dataclasses import replace
 
 from failover.model.baseline_records import BaselineReplicas
 from failover.model.ids import ClusterName, StepId, ZoneName
@@ -15,6 +14,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.records import RecordChange
 from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step
+from failover.model.values import replace
 from failover.planner.steps.split import split_scale_step
 
 Scaled = tuple[ClusterName, WorkloadRef, ScaleField]

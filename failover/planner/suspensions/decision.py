@@ -1,11 +1,11 @@
 """Makes one application's decisions: which addresses leave, which return, and what the others wait for."""
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 
 from failover.model.ids import ClusterName
 from failover.model.suspension_waits import SuspensionWait
 from failover.model.suspensions import AddressOrder, AddressReason
+from failover.model.values import value_type
 from failover.planner.suspensions.leaving import decide_leaving
 from failover.planner.suspensions.returning import decide_return, return_order
 from failover.planner.suspensions.situation import AddressPlace, AddressSituation, ShiftStart
@@ -14,7 +14,7 @@ from failover.planner.suspensions.watching import shift_start, why_undo
 ShiftStarts = Mapping[ClusterName, ShiftStart]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class AddressDecision:
     """`starts` is an input of the next decision."""
 

@@ -1,7 +1,7 @@
 """The inputs of the decisions about one application's addresses."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from datetime import datetime
 
 from failover.model.ids import ClusterName
@@ -10,6 +10,7 @@ from failover.model.policy import Application
 from failover.model.service import FailureEvidence, ServiceHealth, ServiceReader, Strength
 from failover.model.suspensions import Suspension
 from failover.model.time import Now
+from failover.model.values import value_type
 
 MEASURING_S = 90.0
 """Checks and Prometheus need up to this long to measure a partial failure."""
@@ -17,7 +18,7 @@ CLEARLY_TIMES = 1.5
 """Clients move only from clusters that fail at least this many times as often."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class AddressPlace:
     """The application in one cluster. `clients`: its share of the DNS answers now, and `usual_clients` in normal operation."""
 
@@ -48,7 +49,7 @@ class AddressPlace:
         return max((one.share or 0.0 for one in measured), default=0.0)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WorkloadSupply:
     """A workload that serves the clients of its own cluster: its demand, and what each cluster runs now and normally."""
 
@@ -63,7 +64,7 @@ class WorkloadSupply:
         return 0 if state is None else min(state.ready, state.wanted)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class AddressSituation:
     """`ttl_s`: the time over which clients follow a DNS change."""
 
@@ -86,7 +87,7 @@ class AddressSituation:
         return (self.now.wall - moment).total_seconds()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ShiftStart:
     """The other clusters as they were before a place's clients reached them. A new leader begins with what it finds.
 

@@ -1,8 +1,7 @@
 """Watches what a suspension does to the clusters that gain its clients, and says when to undo it."""
 
-from dataclasses import replace
-
 from failover.model.suspensions import RELAPSE_WINDOW_S, AddressReason, Suspension
+from failover.model.values import replace
 from failover.planner.suspensions.load import QUICK_START_S, is_overloaded, pod_start_s, short_workloads
 from failover.planner.suspensions.situation import AddressPlace, AddressSituation, ShiftStart, failing_share
 

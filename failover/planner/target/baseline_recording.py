@@ -6,7 +6,6 @@ return to. Only a deploy, a rebalance and a `sync` that moves replicas which can
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
 
 from msgspec import structs
 
@@ -15,6 +14,7 @@ from failover.model.ids import ClusterName
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application, PlacementRule, Workload
 from failover.model.steps import ScaleStep, Step
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.drained import empty_drained_clusters
 from failover.planner.placement.eligibility import target_refusal

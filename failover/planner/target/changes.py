@@ -5,18 +5,18 @@ operation (`resting`), the former limits are restored, and the autoscaler scales
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
 
 from failover.model.baseline_records import FormerLimits, WorkloadAt
 from failover.model.ids import ClusterName, StepId
 from failover.model.inventory import Autoscaler, WorkloadState
 from failover.model.steps import Phase, Step
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import Builder, Resize, ids
 from failover.planner.target.target import Target, Targets, failback_clusters, may_change
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class TargetChange:
     """One cluster that gets `after` replicas. `minimum`, `maximum`: its autoscaler's limits, None if unchanged."""
 

@@ -5,10 +5,10 @@ The functions adjust each workload's `Target`, whose `goal` is the replica count
 """
 
 from collections.abc import Collection
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
+from failover.model.values import replace
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import candidates

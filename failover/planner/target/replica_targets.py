@@ -7,7 +7,6 @@ removes unneeded replacement replicas. In a failback, for example, `east` grows 
 """
 
 from collections.abc import Collection
-from dataclasses import dataclass
 from math import inf
 
 from failover.model.ids import ClusterName
@@ -15,6 +14,7 @@ from failover.model.inventory import WorkloadState
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
+from failover.model.values import value_type
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.desired.names import AfterPlan, Duties, TrafficDuty, duties_of
@@ -38,7 +38,7 @@ from failover.planner.target.writers import fail_back_writers
 from failover.planner.together.groups import published_in
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class GrownTargets:
     """The targets with all additions, before any replacement replica is removed. `refusal`: why the application cannot fail back."""
 

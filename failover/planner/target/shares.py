@@ -6,12 +6,12 @@ clusters to which DNS will send clients.
 """
 
 from collections.abc import Collection
-from dataclasses import replace
 from fractions import Fraction
 from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
+from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import Service, service_at

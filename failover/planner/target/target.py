@@ -7,12 +7,13 @@ clients. `homes` are the clusters being failed back to.
 
 import heapq
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
+from failover.model.values import replace
 from failover.planner.clients.floor import floor_replicas
 from failover.planner.clients.needs import clients_in
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE

@@ -3,10 +3,9 @@
 Nothing says then how many replicas clients need. A few serve them better than none, so the plan assumes the smallest number.
 """
 
-from dataclasses import replace
-
 from failover.model.inventory import Demand
 from failover.model.policy import Application, OnShortage, Workload
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.target.baseline import manifest_total

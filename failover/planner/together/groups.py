@@ -4,13 +4,13 @@ A Service reaches only pods of its own cluster, so a cluster that lacks one work
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, PlacementRule, Workload, WorkloadRef
 from failover.model.records import RecordChange
 from failover.model.replicas import ReplicaMode
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.lone_workloads import lone_workloads
 from failover.planner.moves.losses import PlacementRequest, is_single_writer
@@ -19,7 +19,7 @@ from failover.planner.records.record_changes import clusters_behind
 Replicas = dict[tuple[ClusterName, WorkloadRef], int]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Group:
     """Workloads whose placements name the same clusters, excluding workloads that run nowhere.
 

@@ -6,11 +6,11 @@ placement request.
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import OnShortage, WorkloadRef
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import (
     Eligibility,

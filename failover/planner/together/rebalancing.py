@@ -10,10 +10,11 @@ A *divided* workload shares its replicas among the clusters. The others (`Group.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Workload, WorkloadRef
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import (
     Eligibility,

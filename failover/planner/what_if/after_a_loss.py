@@ -6,12 +6,12 @@ region only.
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import replace
 from fractions import Fraction
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, Workload
+from failover.model.values import replace
 from failover.planner.clients.needs import clients_in
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer

@@ -10,7 +10,7 @@ than is known, so its loss never counts as survived. It may also have capacity, 
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from functools import cache, partial
 from itertools import combinations
 
@@ -20,6 +20,7 @@ from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, OnShortage, Policy, WorkloadRef
 from failover.model.snapshot import Snapshot, cordoned_vantages
+from failover.model.values import replace, value_type
 from failover.planner.databases.surviving import LostWriter, lost_writers
 from failover.planner.desired.missing_workloads import uncertain_after_loss
 from failover.planner.desired.policy_updates import Unlisted
@@ -51,7 +52,7 @@ from failover.planner.what_if.witnesses import (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReplicaShortfall:
     """A workload that would end with `missing` replicas less than it has."""
 
@@ -60,7 +61,7 @@ class ReplicaShortfall:
     missing: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class LossOutcome:
     """The result of losing one domain, or a pair.
 
@@ -112,7 +113,7 @@ class LossOutcome:
         return None if self.unseen or self.names else True
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class IdleWorkload:
     """A workload that has no replica in any cluster. `promised`: its application has a `survives` objective."""
 
@@ -121,7 +122,7 @@ class IdleWorkload:
     promised: bool
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Survivability:
     """Holds the outcomes of all simulated losses, widest domains first.
 

@@ -6,7 +6,6 @@ be in the lost region, and a workload that the policy does not protect stays beh
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 from failover.model.delivery import Certainty, Tool
@@ -18,6 +17,7 @@ from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, WorkloadRef
 from failover.model.reverts import would_be_reverted
 from failover.model.text import join_abbreviated, short_duration
+from failover.model.values import replace, value_type
 from failover.planner.desired.policy_updates import Unlisted
 from failover.planner.desired.served_release import (
     DifferenceAge,
@@ -49,7 +49,7 @@ class TakeoverAnswer(Enum):
     UNPROVEN = auto()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class TakeoverRisk:
     """One cause. Its sentence is `before`, the affected applications or workloads, and `after`."""
 
@@ -61,7 +61,7 @@ class TakeoverRisk:
     other_release: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class TakeoverFinding:
     risk: TakeoverRisk
     applications: tuple[ApplicationName, ...]

@@ -5,7 +5,6 @@ no other cluster to point to. The DNS provider's API may also be in the lost reg
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
 from functools import partial
 
 from failover.model.ids import ApplicationName, ClusterName
@@ -13,6 +12,7 @@ from failover.model.members import Member, Routing
 from failover.model.policy import Application
 from failover.model.records import RecordSet
 from failover.model.text import join_abbreviated
+from failover.model.values import value_type
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.record_changes import (
@@ -27,7 +27,7 @@ API_REGIONS = {"route53": "us-east-1"}
 """The region that hosts each DNS provider's API. Without that region, the provider accepts no changes."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class UnmovedName:
     """A reason why an application's traffic may not move. `certain`: clients would fail; otherwise the outcome is unknown."""
 

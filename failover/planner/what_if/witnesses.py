@@ -5,13 +5,13 @@ cut-off vantages are `blind` but do not lower the quorum, so a few of them make 
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 
 from failover.model.endpoints import has_endpoint
 from failover.model.ids import RegionName, VantageName
 from failover.model.policy import Fleet
 from failover.model.text import counted
 from failover.model.time import Now
+from failover.model.values import value_type
 from failover.model.verdict import Judgement, Vote, VoteView
 
 CORDONED = "cordoned"
@@ -20,7 +20,7 @@ BlindVantages = Mapping[RegionName, Mapping[VantageName, str]]
 """By region: the vantages that see nothing of it, each with the reason."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Witnesses:
     """The vantages outside a region: those that see it now, and the `blind` ones, each with its reason."""
 

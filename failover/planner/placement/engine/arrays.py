@@ -9,7 +9,6 @@ the answer, and no workload is always served first.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from hashlib import blake2b
 from itertools import chain, repeat
 from operator import attrgetter
@@ -19,6 +18,7 @@ import numpy as np
 import numpy.typing as npt
 
 from failover.model.policy import OnShortage
+from failover.model.values import value_type
 from failover.planner.placement.engine.problem import (
     EngineDemand,
     EngineProblem,
@@ -38,7 +38,7 @@ NO_MAXIMUM = np.iinfo(np.int32).max
 STRATEGIES = tuple(EngineStrategy)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PreparedProblem:
     """A problem's constant data as arrays. The module docstring explains the shapes D, S, R and P."""
 
@@ -237,7 +237,7 @@ def _prices(sites: Sequence[EngineSite], resources: tuple[str, ...]) -> Floats:
     return np.where(np.isfinite(table) & (table > 0), np.minimum(table, PRICE_MAX), 0.0)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class _RowArrays:
     """Rows by demand and site. `named`: the rules name the site; other rows exist for replicas that run there."""
 

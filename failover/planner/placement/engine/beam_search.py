@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
+from failover.model.values import value_type
 from failover.planner.placement.engine import linear_program
 from failover.planner.placement.engine.arrays import STRATEGIES, Bools, Floats, Ints, Rows
 from failover.planner.placement.engine.problem import EngineStrategy
@@ -187,7 +188,7 @@ class Repack:
             repair.place(np.flatnonzero((prepared.tier == tier) & (state.missing > 0) & self.movable), 1)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class _SitePackingInput:
     """The input for packing one site.
 

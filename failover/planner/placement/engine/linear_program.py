@@ -13,10 +13,11 @@ Sources: Mehrotra, "On the implementation of a primal-dual interior point method
 and Yoshise (1991) for the weighted central path.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 import numpy as np
 
+from failover.model.values import replace, value_type
 from failover.planner.placement.engine.arrays import Floats, Ints
 from failover.planner.placement.engine.prices import GROUP_PRICE
 from failover.planner.placement.engine.spread import NO_BOUND, Spreads
@@ -41,7 +42,7 @@ GRAIN = 1024
 """Answers are rounded to 1/1024 of a replica, so that they do not depend on a processor's last digits."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Program:
     """Holds the linear program as arrays. A demand is a workload, and a site is a cluster.
 

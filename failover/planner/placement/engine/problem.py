@@ -6,10 +6,11 @@ smallest unit: CPU in millicores, memory in bytes, pods in pods. A site has none
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import StrEnum
 
 from failover.model.policy import OnShortage
+from failover.model.values import value_type
 
 HEADROOM_DEFAULT = 0.05
 """The share of a site's free resources left unused, because nodes fill unevenly and a replica must fit on one node."""
@@ -35,7 +36,7 @@ class Unsatisfiable(StrEnum):
     DO_NOT_SCHEDULE = "DoNotSchedule"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class EngineSite:
     """One cluster.
 
@@ -59,7 +60,7 @@ class EngineSite:
     closed_because: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SiteRule:
     """A placement rule for one or more sites. If several rules name a site, the first applies.
 
@@ -77,7 +78,7 @@ class SiteRule:
     group: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class EngineSpread:
     """Spread of one demand over failure domains of one kind (`cluster`: each site is its own domain).
 
@@ -91,7 +92,7 @@ class EngineSpread:
     when_unsatisfiable: Unsatisfiable = Unsatisfiable.SCHEDULE_ANYWAY
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class DemandRules:
     """The placement rules of a demand, which many demands may share.
 
@@ -107,7 +108,7 @@ class DemandRules:
     on_shortage: OnShortage = OnShortage.PARTIAL
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class EngineDemand:
     """Describes one workload to place.
 
@@ -134,7 +135,7 @@ class EngineDemand:
     """The replicas of `current` that have no node. Shedding these frees no capacity."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class EngineProblem:
     """The whole fleet. `headroom`: share of free resources that stays unused. `moves`: running replicas that may move
     for a better placement; 0: only missing replicas are placed.
@@ -146,7 +147,7 @@ class EngineProblem:
     moves: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SiteGroup:
     """A failure domain that may be lost, with its sites."""
 
@@ -158,7 +159,7 @@ class SiteGroup:
         return f"{self.kind}/{self.name}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class EngineNote:
     """An invalid part of the problem, or a preference that could not be kept.
 
@@ -171,7 +172,7 @@ class EngineNote:
     amount: int = 0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class EngineShed:
     """Records that replicas of the lower-tier demand `victim` are removed at `site` to free capacity for `made_room_for`.
 
@@ -184,7 +185,7 @@ class EngineShed:
     made_room_for: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReplicaCountReason:
     """Why a demand got its number of replicas at a site. `rule`: the rule that decided, kebab-case. `sentence`: for
     people. `would_change`: what would give another answer; empty if nothing in the problem would.
@@ -198,7 +199,7 @@ class ReplicaCountReason:
     would_change: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Survival:
     """Result of losing one domain.
 

@@ -7,11 +7,12 @@ site) pair in the engine's arrays.
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cached_property
 
 import numpy as np
 
+from failover.model.values import replace, value_type
 from failover.planner.placement.engine import exact
 from failover.planner.placement.engine.arrays import Floats, Ints, PreparedProblem, prepare
 from failover.planner.placement.engine.beam_search import Repack
@@ -43,7 +44,7 @@ SMALL_LOSS_SHARE = 0.03
 """A loss that needs less than this share of the free capacity is first placed without shadow prices."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Effort:
     """Limits how much work one plan may take.
 
