@@ -41,6 +41,7 @@ from failover.controller.status.databases import database_rows
 from failover.controller.status.document import build_status
 from failover.controller.status.drift_rows import DriftRows
 from failover.controller.status.drills import drills_row
+from failover.controller.status.history_rows import HistoryRows
 from failover.controller.status.outlook import Outlook
 from failover.controller.status.service import ServiceRows
 from failover.controller.status.traffic import add_metrics
@@ -131,6 +132,7 @@ class Controller:
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = MonitoringGapWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), Outlook(context)
+        self._history_rows = HistoryRows()
         self._baselines, store = BaselineKeeper(context), context.ports.store
         self._upkeep = StoreUpkeep(context, self.peers, store) if isinstance(store, StoreOnDisk) else None
 
@@ -428,6 +430,7 @@ class Controller:
             self._comparison,
             self._unserved,
             self.service,
+            self._history_rows,
             problems=self.in_force.source.problems,
             alerts=self._blindness.merged(self.context.judgement.alerts),
             vantages_seen=self.inbox.seen,

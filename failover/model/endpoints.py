@@ -3,7 +3,8 @@
 A cluster may have no endpoint yet. Clients cannot reach such a cluster, and its data plane cannot be probed.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 
 from failover.model.dns_names import canonical_value
 from failover.model.ids import ApplicationName, ClusterName, Subject
@@ -71,6 +72,15 @@ class PublishedValues(dict[tuple[RecordType, ClusterName], tuple[str, ...]]):
                 self[kind, entry.name] = record_values(entry.name, kind, *ways)
             if entry.name_endpoints:
                 self._shared[entry.name] = entry
+
+    @cached_property
+    def owners(self) -> Mapping[tuple[RecordType, str], tuple[ClusterName, ...]]:
+        """The clusters behind each value."""
+        found: dict[tuple[RecordType, str], tuple[ClusterName, ...]] = {}
+        for (kind, cluster), values in self.items():
+            for value in values:
+                found[kind, value] = (*found.get((kind, value), ()), cluster)
+        return found
 
     def of(self, name: DNSName, cluster: ClusterName) -> tuple[str, ...]:
         """Only those that this DNS name publishes."""

@@ -6,6 +6,7 @@ allowed only if the fleet's `probes.allowCidrs` names them.
 
 import ipaddress
 from collections.abc import Iterable
+from functools import lru_cache
 
 from failover.model.addresses import DOCUMENTATION_NETWORKS
 
@@ -14,6 +15,11 @@ _METADATA = ipaddress.ip_address("fd00:ec2::254")
 
 def why_probe_forbidden(address: str, allow_cidrs: Iterable[str]) -> str:
     """Why this address may not be probed, or ""."""
+    return _why_forbidden(address, tuple(allow_cidrs))
+
+
+@lru_cache(maxsize=4096)
+def _why_forbidden(address: str, allow_cidrs: tuple[str, ...]) -> str:
     try:
         ip = ipaddress.ip_address(address)
     except ValueError:

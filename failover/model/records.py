@@ -147,7 +147,8 @@ class RecordSet:
         parts = {value: Fraction(self.weight_of(value) if self.weights else 1) for value in self.answered}
         if self.routing is Routing.LATENCY and replicas and any(replicas.get(value) for value in parts):
             parts = {value: Fraction(replicas.get(value, 0)) for value in parts}
-        return {value: part / sum(parts.values()) for value, part in parts.items()}
+        whole = sum(parts.values())
+        return {value: part / whole for value, part in parts.items()}
 
 
 @value_type

@@ -15,8 +15,10 @@ A number often has no owner. A write of 0 through the `scale` subresource remove
 subresource add none. The journal decides then: failover records every number before it sends it.
 """
 
+from collections.abc import Iterator
 from datetime import datetime, timedelta
 from enum import StrEnum
+from functools import lru_cache
 
 from failover.model.inventory import Autoscaler, WorkloadState
 from failover.model.values import value_type
@@ -110,41 +112,49 @@ def owner_of(
     `recorded`: the number that the journal expects there; None without a record. `baseline`: the number in normal operation.
     `away`: the application has been moved away from this cluster.
     """
+    for applies, owner in _owner_table(seen, recorded, write, baseline, away=away):
+        if applies:
+            return owner
+    # Another manager owns the number, or it is newer than failover's last write and failover has not sent it.
+    return Owner.PERSON
+
+
+def _owner_table(
+    seen: SeenNumber, recorded: int | None, write: LastWrite | None, baseline: int | None, *, away: bool
+) -> Iterator[tuple[bool, Owner]]:
     older = write is not None and _is_older(seen, write)
     overdue = write is not None and seen.at is not None and seen.at - write.at > CACHE_LAG_MAX
+    # A cache lags behind failover's write, or etcd was restored to a time before it.
+    yield older and not overdue, Owner.STALE
+    yield older, Owner.AMBIGUOUS
+    # Nothing says who deleted a workload, or whether it will come back.
+    yield not seen.exists, Owner.AMBIGUOUS
+    # An autoscaler overwrites every other number, but leaves a workload at 0 alone.
+    yield seen.autoscaled and seen.number > 0, Owner.AUTOSCALER
+    # Further owners have only applied the same number afterwards.
+    yield _any_begins(seen.managers, FAILOVER_MANAGER), Owner.OURS
+
     as_recorded = seen.number == recorded
     as_written = write is not None and as_recorded and seen.number == write.number
     as_sent = write is not None and seen.number in write.unanswered
     unordered = write is not None and not seen.version.isdecimal()
     only_tools = bool(seen.managers) and all(one.startswith(DELIVERY_TOOLS) for one in seen.managers)
     partly_refilled = away and (recorded or 0) < seen.number < (baseline or 0)
+    yield (only_tools or not seen.managers) and (as_written or as_sent), Owner.OURS
+    yield as_recorded and not as_written, Owner.UNCHANGED
+    yield only_tools and seen.number == baseline, Owner.REVERTED
+    # The autoscaler has been deleted since, or KEDA has stopped an idle workload.
+    yield _any_begins(seen.managers, AUTOSCALERS), Owner.AUTOSCALER
+    # A backup holds whichever number the workload had at that time.
+    yield _any_begins(seen.managers, RESTORE_TOOLS), Owner.AMBIGUOUS
+    # A cluster without clients runs well on too few replicas, so nobody would notice a wrong number before the failback.
+    yield _any_begins(seen.managers, GITOPS_TOOLS) and partly_refilled, Owner.AMBIGUOUS
+    yield not seen.managers and (recorded is None or unordered), Owner.AMBIGUOUS
 
-    def owned_by(names: str | tuple[str, ...]) -> bool:
-        return any(manager.startswith(names) for manager in seen.managers)
 
-    table = (
-        # A cache lags behind failover's write, or etcd was restored to a time before it.
-        (older and not overdue, Owner.STALE),
-        (older, Owner.AMBIGUOUS),
-        # Nothing says who deleted a workload, or whether it will come back.
-        (not seen.exists, Owner.AMBIGUOUS),
-        # An autoscaler overwrites every other number, but leaves a workload at 0 alone.
-        (seen.autoscaled and seen.number > 0, Owner.AUTOSCALER),
-        # Further owners have only applied the same number afterwards.
-        (owned_by(FAILOVER_MANAGER), Owner.OURS),
-        ((only_tools or not seen.managers) and (as_written or as_sent), Owner.OURS),
-        (as_recorded and not as_written, Owner.UNCHANGED),
-        (only_tools and seen.number == baseline, Owner.REVERTED),
-        # The autoscaler has been deleted since, or KEDA has stopped an idle workload.
-        (owned_by(AUTOSCALERS), Owner.AUTOSCALER),
-        # A backup holds whichever number the workload had at that time.
-        (owned_by(RESTORE_TOOLS), Owner.AMBIGUOUS),
-        # A cluster without clients runs well on too few replicas, so nobody would notice a wrong number before the failback.
-        (owned_by(GITOPS_TOOLS) and partly_refilled, Owner.AMBIGUOUS),
-        (not seen.managers and (recorded is None or unordered), Owner.AMBIGUOUS),
-    )
-    # Another manager owns the number, or it is newer than failover's last write and failover has not sent it.
-    return next((owner for applies, owner in table if applies), Owner.PERSON)
+@lru_cache(maxsize=1024)
+def _any_begins(managers: tuple[str, ...], names: str | tuple[str, ...]) -> bool:
+    return any(manager.startswith(names) for manager in managers)
 
 
 def is_set_by_failover(state: WorkloadState) -> bool:

@@ -7,6 +7,7 @@ that the plan leaves or, in a failback, returns to. An inventory is the last rea
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
+from functools import cached_property, lru_cache
 from typing import Any, TypeVar, cast
 
 from failover.model.baseline_records import Spares
@@ -30,13 +31,18 @@ from failover.planner.databases.situation import WriterDecision
 from failover.planner.objects.creation import CreatableObjects, creations, with_empty_workloads
 from failover.planner.objects.webhook_workloads import as_empty, companions, is_webhook_workload, on_standby
 from failover.planner.records.suspended_values import as_seen_by
-from failover.planner.target.cluster_replicas import MovesAwaitingFailback, spare_replicas
+from failover.planner.target.cluster_replicas import (
+    ClusterReplicas,
+    MovesAwaitingFailback,
+    replicas_by_cluster,
+    spare_replicas,
+)
 from failover.policy.released import with_releases
 
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class FleetView:
     """The snapshot, policy and request of one plan, with indexes. Built by `view_fleet`, never changed.
 
@@ -69,7 +75,7 @@ class FleetView:
     zones: dict[ZoneName, ZoneState]
     record_sets: dict[tuple[ZoneName, str, str], RecordSet]
     demands: dict[tuple[ApplicationName, WorkloadRef], Demand]
-    owners: dict[tuple[RecordType, str], tuple[ClusterName, ...]]
+    owners: Mapping[tuple[RecordType, str], tuple[ClusterName, ...]]
     published: PublishedValues
     has_waiting_replicas: bool = True
     behind_probe: frozenset[tuple[ClusterName, WorkloadRef]] = frozenset()
@@ -89,6 +95,9 @@ class FleetView:
     overrides_used: set[str] = field(default_factory=set)
     _publishers: dict[tuple[str, RecordType], Application] = field(default_factory=dict, init=False)
     _derived: dict[tuple[object, ApplicationName], Any] = field(default_factory=dict, init=False)
+    _replicas: dict[
+        tuple[ApplicationName, WorkloadRef], tuple[Workload, Mapping[ClusterName, ClusterReplicas]]
+    ] = field(default_factory=dict, init=False)
 
     def once(self, derive: "Callable[[FleetView, Application], T]", application: Application) -> T:
         """Return `derive(self, application)`, cached after the first call."""
@@ -96,6 +105,21 @@ class FleetView:
         if key not in self._derived:
             self._derived[key] = derive(self, application)
         return cast(T, self._derived[key])
+
+    def replicas(
+        self, application: ApplicationName, workload: Workload
+    ) -> Mapping[ClusterName, ClusterReplicas]:
+        """The workload's recorded baseline and current replicas, by cluster."""
+        known = self._replicas.get((application, workload.ref))
+        if known is None or known[0] is not workload:
+            rows = replicas_by_cluster(self.moves, application, workload, self.inventories, self.snapshot.now)
+            known = self._replicas[application, workload.ref] = (workload, rows)
+        return known[1]
+
+    @cached_property
+    def with_single_volume(self) -> frozenset[WorkloadRef]:
+        """The workloads that, in any cluster, mount a volume which only one node may write."""
+        return frozenset(ref for (_, ref), state in self.states.items() if state.single_writer)
 
     def publisher_of(self, name: DNSName) -> Application | None:
         """The application that has this DNS name."""
@@ -142,7 +166,7 @@ class FleetView:
         trusted = "not-healthy" in self.request.overrides and not verdict.kind.no_longer_serves
         return verdict.serves or trusted or self.trusted_by_hand(cluster)
 
-    @property
+    @cached_property
     def probes(self) -> LatestProbes:
         snapshot = self.snapshot
         return LatestProbes(judgement=snapshot.judgement, fleet=self.policy.fleet, now_mono=snapshot.now.mono)
@@ -162,7 +186,7 @@ class FleetView:
             and self.control_is_up(cluster)
         )
 
-    @property
+    @cached_property
     def unplanned(self) -> bool:
         """Whether the run answers or prepares for a loss.
 
@@ -342,10 +366,6 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
         else:
             application_verdicts[(subject.cluster, subject.application)] = verdict
     published = published_values(policy.fleet.clusters)
-    owners: dict[tuple[RecordType, str], tuple[ClusterName, ...]] = {}
-    for (record_type, cluster), values in published.items():
-        for value in values:
-            owners[(record_type, value)] = (*owners.get((record_type, value), ()), cluster)
     states = {
         (name, state.ref): state for name, inventory in inventories.items() for state in inventory.workloads
     }
@@ -353,6 +373,11 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
     entries = {entry.name: entry for entry in policy.fleet.clusters}
     moves = MovesAwaitingFailback(away=snapshot.away, records=snapshot.resting)
     failing = {name for name, verdict in verdicts.items() if verdict.kind.no_longer_serves}
+    behind_probe = frozenset(
+        place
+        for place, state in states.items()
+        if state.addresses and state.wanted and _is_probed(entries.get(place[0]), state.addresses)
+    )
     fleet = FleetView(
         snapshot=snapshot,
         policy=policy,
@@ -370,14 +395,11 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
             for item in zone.record_sets
         },
         demands={(demand.application, demand.workload): demand for demand in snapshot.demands},
-        owners=owners,
+        owners=published.owners,
         published=published,
         has_waiting_replicas=any(state.waiting for state in states.values()),
-        behind_probe=frozenset(
-            place
-            for place, state in states.items()
-            if state.addresses and state.wanted and _is_probed(entries.get(place[0]), state.addresses)
-        ),
+        behind_probe=behind_probe,
+        keep_one=behind_probe,
         creations=made,
         moves=moves,
         spares=spare_replicas(
@@ -419,7 +441,7 @@ def _with_webhook_servers(fleet: FleetView) -> FleetView:
         if is_webhook_workload(item)
     ]
     if not found:
-        return replace(fleet, keep_one=fleet.behind_probe)
+        return fleet
     standby, demands = dict[tuple[ClusterName, WorkloadRef], WorkloadState](), dict(fleet.demands)
     for application in {one.name: one for one, _ in found}.values():
         for cluster, ref in on_standby(application, fleet.states):
@@ -491,5 +513,10 @@ def in_window(application: Application, name: str) -> Application:
 
 
 def published_values(entries: Iterable[ClusterEntry]) -> PublishedValues:
-    """Return the canonical DNS values that lead to each cluster."""
+    """Return the canonical DNS values that lead to each cluster. Callers share the result, and must not change it."""
+    return _published_values(tuple(entries))
+
+
+@lru_cache(maxsize=16)
+def _published_values(entries: tuple[ClusterEntry, ...]) -> PublishedValues:
     return PublishedValues(entries)

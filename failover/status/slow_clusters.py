@@ -52,6 +52,8 @@ def badly_served(status: Status) -> Iterator[BadlyServed]:
     slow = _degraded_pairs(status) | {place for place, one in failures.items() if one["outlier"]}
     unwell = slow | failures.keys()
     slow -= {(one.application, one.cluster) for one in suspensions_in(status)}
+    if not slow:
+        return
     # A lossy region's vantage can leave the healthy ones without a verdict.
     serving = {
         item["name"]
@@ -85,5 +87,5 @@ def _degraded_pairs(status: Status) -> set[tuple[str, str]]:
         (item["name"], row["cluster"])
         for item in status["applications"]
         for row in item["clusters"]
-        if told & {row["cluster"], f"{item['name']}@{row['cluster']}"}
+        if told and told & {row["cluster"], f"{item['name']}@{row['cluster']}"}
     }

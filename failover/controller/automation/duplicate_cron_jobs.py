@@ -20,7 +20,8 @@ class DuplicateCronJobs(AutomationJob[ApplicationName]):
         context, now = self.context, self.context.now().mono
         if context.doubt:
             return None
-        twice, busy = self._find_duplicates(), dict(context.busy())
+        twice = self._find_duplicates()
+        busy = dict(context.busy()) if twice else {}
         self.attempts.keep_only(twice)
         free = (name for name in twice if suspension_part_name(name) not in busy)
         return next((name for name in free if self.attempts.allows(name, now)), None)
@@ -29,7 +30,7 @@ class DuplicateCronJobs(AutomationJob[ApplicationName]):
         """Return the applications with a CronJob that is active in more than one reachable cluster."""
         observed, seen, found = self.context.observed, set[ObjectRef](), list[ApplicationName]()
         for cluster, inventory in observed.inventories.items():
-            for state in inventory.cron_jobs if observed.reads(cluster) else ():
+            for state in inventory.cron_jobs if inventory.cron_jobs and observed.reads(cluster) else ():
                 row = self.context.ledger.owned.get(cluster, {}).get(state.ref)
                 if state.due and state.marked and state.ref.is_cron_job and row is not None:
                     found += [row.application] * (state.ref in seen)

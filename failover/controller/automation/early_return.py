@@ -70,16 +70,16 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
         )
 
     def _returns(self) -> Iterator[DueReturn]:
-        if not (moves := self._moves()):
+        adaptive = [one for one in self.context.policy.applications if one.traffic is TrafficOrder.ADAPTIVE]
+        if not adaptive or not (moves := self._moves()):
             return
         situation = self.context.guard_context()
         if situation.doubt or any(automation_blockers(situation)):
             return
-        for application in situation.policy.applications:
-            if application.traffic is TrafficOrder.ADAPTIVE:
-                for runs in moves.get(application.name, {}).values():
-                    if found := self._return_from(application, runs, situation):
-                        yield found
+        for application in adaptive:
+            for runs in moves.get(application.name, {}).values():
+                if found := self._return_from(application, runs, situation):
+                    yield found
 
     def _moves(self) -> dict[ApplicationName, dict[str, list[Run]]]:
         """The moves in force whose sources are not all down, by application and region."""

@@ -354,7 +354,7 @@ def _prescaled_for_failures(context: Context) -> list[ApplicationName]:
 
 def _calls_for_replicas(verdict: Verdict | None) -> bool:
     """Reads the failure that a verdict adds to each value in its cluster, so that a tick need not compute them all."""
-    return NEEDS[ServiceReader.PRESCALING].met_by(outage_of(verdict))
+    return (outage := outage_of(verdict)) is not None and NEEDS[ServiceReader.PRESCALING].met_by(outage)
 
 
 def _is_starting_to_fail(verdict: Verdict) -> bool:

@@ -16,12 +16,13 @@ from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.starting import is_first_deploy, starting_clusters
 from failover.controller.status.addresses import dead_address_rows
 from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows
+from failover.controller.status.history_rows import HistoryRows
 from failover.controller.status.not_returned import not_returned
-from failover.controller.status.placement import placement_of, survives_row
+from failover.controller.status.placement import survives_row
 from failover.controller.status.prepared import preparation_rows, starting_standbys, without_prepared
 from failover.controller.status.published import cached_places, published_clusters, used_again
 from failover.controller.status.records import record_row
-from failover.controller.status.run_rows import recent_runs, run_row
+from failover.controller.status.run_rows import recent_runs
 from failover.controller.status.service import ServiceRows
 from failover.controller.status.suspensions import add_suspensions
 from failover.controller.status.unserved import Unserved, has_never_answered, is_reached
@@ -79,6 +80,7 @@ def build_status(
     comparison: DriftRows,
     unserved: Unserved,
     service: ServiceRows,
+    kept: HistoryRows,
     *,
     problems: Iterable[Problem],
     alerts: Iterable[Alert],
@@ -119,7 +121,7 @@ def build_status(
         "recommendations": [_recommendation(plan) for plan in recommendations],
         "clusters": _cluster_rows(context, moves, published, unserved_since, now),
         "applications": _application_rows(
-            context, comparison, desired, differences, moves, published, pending, now
+            context, comparison, kept, desired, differences, moves, published, pending, now
         ),
         "differences": differences,
         "unlisted": unlisted_rows(context),
@@ -133,7 +135,7 @@ def build_status(
         ],
         "zones": zone_rows(context, recent_runs(runs), now),
         "preparations": preparation_rows(history, moves.prepared, observed),
-        "runs": [run_row(run, observed, held) for run in recent_runs(runs)],
+        "runs": kept.runs(history, observed, held),
         "schedules": list(jobs),
         "notifiers": list(notifiers),
         "outlook": outlook,
@@ -224,7 +226,7 @@ def _cluster_row(
     seen = observed.inventories.get(name)
     serves = not (verdict and verdict.kind.no_longer_serves)
     ready = sum(state.ready for state in seen.workloads) if seen else None
-    domains = {str(domain) for domain in entry.domains()}
+    domains = {str(domain) for domain in entry.domains()} if people.cordons else ()
     return {
         "provider": entry.provider,
         "region": entry.region,
@@ -368,6 +370,7 @@ def _duplicate_replicas(
 def _application_rows(
     context: Context,
     comparison: DriftRows,
+    kept: HistoryRows,
     desired: Mapping[ApplicationName, rows.DesiredRow],
     differences: Sequence[rows.DifferenceRow],
     moves: Moves,
@@ -376,7 +379,8 @@ def _application_rows(
     now: Now,
 ) -> list[rows.ApplicationRow]:
     """Returns a row for each application."""
-    judgement, observed, windows = context.judgement, context.observed, dict(context.windows())
+    judgement, observed = context.judgement, context.observed
+    placements = kept.placements(context.history, dict(context.windows()))
     incomplete = {one["application"]: one["sentence"] for one in differences if one["code"] == "torn"}
     single_writers = observed.single_by_volume()
     return [
@@ -395,7 +399,7 @@ def _application_rows(
                     *starting_standbys(item.name, moves.prepared, judgement).difference(published[item.name]),
                 }
             ),
-            "placement": placement_of(item, moves.runs, windows.get(item.name, "")),
+            "placement": placements[item.name],
             "owed": [
                 pending_row(pending_change)
                 for pending_change in pending

@@ -13,7 +13,6 @@ from failover.model.replicas import ReplicaMode
 from failover.planner.clients.service import Need, follows_names
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.clients import Clients, clients_of
-from failover.planner.target.cluster_replicas import replicas_by_cluster
 
 
 def clients_in(fleet: FleetView, application: Application) -> Clients:
@@ -49,10 +48,7 @@ def need_of(
     to the baseline's total.
     """
     if resting is None:
-        rows = replicas_by_cluster(
-            fleet.moves, application.name, workload, fleet.inventories, fleet.snapshot.now
-        )
-        resting = {name: one.resting for name, one in rows.items()}
+        resting = {name: one.resting for name, one in fleet.replicas(application.name, workload).items()}
     if demand is None:
         known = fleet.demands.get((application.name, workload.ref))
         demand = known.replicas if known is not None else sum(resting.values())

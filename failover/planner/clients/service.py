@@ -15,6 +15,7 @@ from math import ceil
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, Workload
+from failover.model.ratios import product, quotient, sum_of
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.records.clients import Clients, Shares
@@ -87,6 +88,8 @@ class Service:
         """
         found = {}
         for name, least in self.least.items():
+            if self.ready.get(name, 0) >= least:
+                continue
             if before is not None and before.needed.get(name):
                 least = min(least, ceil(self.needed[name] * before.ready.get(name, 0) / before.needed[name]))
             elif before is not None and before.needed:
@@ -107,24 +110,26 @@ def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, fl
     """Like `service`, for the traffic `shares` that DNS will have after a change."""
     if not (need.follows_names and clients.known):
         return Service(ready=ready, demand=need.demand, shares={}, needed={}, least={})
-    at_rest = clients.baseline_shares(need.resting)
+    at_rest, listed = clients.baseline_shares(need.resting), clients.listed
     reached = {name: count for name, count in ready.items() if name in shares}
     if need.each:
         demand = min(need.demand, max(need.resting.values(), default=0) * len(reached))
         return Service(ready=reached, demand=demand, shares=shares, needed={}, least={})
     # A cluster that the policy no longer lists keeps its clients until it has left the names.
-    with_clients = {*at_rest, *need.drained, *(name for name in shares if name not in clients.listed)}
+    with_clients = {*at_rest, *need.drained, *(name for name in shares if name not in listed)}
     idle = {name: count for name, count in need.resting.items() if name not in with_clients}
     # A reserve had no clients. Those of a cluster that the policy has taken out of the names are still there, but the floor
     # cannot ask for more replicas than the other clusters ever ran.
-    demand = need.demand - sum(count for name, count in idle.items() if name in clients.listed)
+    demand = need.demand - sum(count for name, count in idle.items() if name in listed)
     rest = max(
         need.demand - sum(idle.values()), min(need.demand, sum(need.resting.get(name, 0) for name in at_rest))
     )
     demand = min(max(demand, rest), rest * 100 // max(1, floor))
-    needed = {name: share * rest for name, share in shares.items()} if rest else {}
+    needed = {name: product(share, rest) for name, share in shares.items()} if rest else {}
     least = {
-        name: ceil(count * min(MIN_READY_SHARE, _baseline_ratio(need, name, at_rest, rest)))
+        name: min(
+            ceil(product(count, MIN_READY_SHARE)), ceil(_as_at_baseline(count, need, name, at_rest, rest))
+        )
         for name, count in needed.items()
     }
     return Service(ready=reached, demand=demand, shares=shares, needed=needed, least=least)
@@ -133,9 +138,9 @@ def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, fl
 def replicas_for_shares(clients: Clients, need: Need) -> dict[ClusterName, int]:
     """The replicas, rounded down, with which each cluster serves its share of the clients as well as in normal operation."""
     needed = service(clients, need, {}, floor=100).needed
-    at_rest, total = clients.baseline_shares(need.resting), ceil(sum(needed.values()))
+    at_rest, total = clients.baseline_shares(need.resting), ceil(sum_of(needed.values()))
     return {
-        name: int(count * min(Fraction(1), _baseline_ratio(need, name, at_rest, total)))
+        name: min(int(count), int(_as_at_baseline(count, need, name, at_rest, total)))
         for name, count in needed.items()
         if count
     }
@@ -148,9 +153,13 @@ def need_during_drain(clients: Clients, need: Need, sources: Collection[ClusterN
     return replace(need, drained=(clients.shares(need.resting).keys() & set(sources)) - clients.listed)
 
 
-def _baseline_ratio(need: Need, cluster: ClusterName, shares: Shares, demand: int) -> Fraction:
-    """Return a cluster's baseline replicas divided by the replicas that its share of clients needs."""
-    return need.resting[cluster] / (shares[cluster] * demand) if shares.get(cluster) else Fraction(1)
+def _as_at_baseline(
+    needed: Fraction, need: Need, cluster: ClusterName, shares: Shares, demand: int
+) -> Fraction:
+    """Scale `needed` by the cluster's baseline replicas over the replicas that its baseline share of clients needs."""
+    if share := shares.get(cluster):
+        return quotient(product(needed, need.resting[cluster]), product(share, demand))
+    return needed
 
 
 def follows_names(application: Application, workload: Workload, states: Collection[WorkloadState]) -> bool:

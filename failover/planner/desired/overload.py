@@ -12,6 +12,7 @@ from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, WorkloadRef
+from failover.model.ratios import product, quotient, sum_of
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import Ready, service
@@ -39,12 +40,12 @@ def needed_replicas(
     traffic split of normal operation (`baseline_shares`).
     """
     limits = (
-        count / MIN_READY_SHARE / baseline_shares[name]
+        quotient(count, product(MIN_READY_SHARE, baseline_shares[name]))
         for name, count in usual.items()
         if baseline_shares.get(name)
     )
     total = min(demand, Fraction(sum(usual.values())), *limits)
-    return {name: share * total for name, share in shares.items()}
+    return {name: product(share, total) for name, share in shares.items()}
 
 
 def loads_of(fleet: FleetView, application: Application, targets: Targets) -> dict[WorkloadRef, Load]:
@@ -67,12 +68,12 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
     # A baseline that grows while the fleet is out of order, as by a deploy during a loss, does not prove more clients.
     usual = serving | dict(fleet.snapshot.usual.get((application.name, target.ref), {}))
     baseline_shares = clients.baseline_shares(baseline)
-    needed = needed_replicas(sum(found.needed.values(), Fraction()), usual, baseline_shares, found.shares)
+    needed = needed_replicas(sum_of(found.needed.values()), usual, baseline_shares, found.shares)
     # A cluster without any ready replica has a condition of its own.
     overloaded = tuple(
         OverloadedCluster(cluster=name, ready=ready[name], needed=ceil(count), stuck=name in target.stuck)
         for name, count in sorted(needed.items())
-        if 0 < ready.get(name, 0) < MIN_READY_SHARE * count
+        if 0 < ready.get(name, 0) < ceil(product(MIN_READY_SHARE, count))
         if baseline_reflects_load(target) and not _can_scale_itself(fleet, target, name)
     )
     in_order = (

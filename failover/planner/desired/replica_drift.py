@@ -11,6 +11,7 @@ from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
+from failover.model.ratios import product
 from failover.model.text import counted, join_abbreviated
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
@@ -100,7 +101,8 @@ def undersized_clusters(
         needs = service(clients, need, baseline, floor=application.floor).needed
         spare = any(baseline.get(name, 0) > ceil(needed) for name, needed in needs.items())
         for name, needed in needs.items():
-            if 0 < baseline.get(name, 0) < min(MIN_READY_SHARE * needed, needed if spare else int(needed)):
+            least = ceil(product(MIN_READY_SHARE, needed))
+            if 0 < baseline.get(name, 0) < (least if spare else min(least, int(needed))):
                 yield OverloadedCluster(cluster=name, ready=baseline[name], needed=ceil(needed), stuck=False)
 
 

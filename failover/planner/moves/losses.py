@@ -89,6 +89,8 @@ class PlacementRequest:
             for name, (rule, state) in self.candidates.items()
             if least.get(name, 0) > max(rule.min_replicas, state.wanted) and rule.weight
         }
+        if not raised:
+            return self
         return replace(self, candidates=self.candidates | raised, for_clients=self.for_clients.union(raised))
 
     @property
@@ -338,6 +340,8 @@ def may_move_writers(fleet: FleetView) -> bool:
 
 def is_single_writer(fleet: FleetView, workload: Workload) -> bool:
     """Whether the policy declares a single writer, or says nothing and the workload mounts a volume that only one node may write."""
+    if workload.ref not in fleet.with_single_volume:
+        return workload.has_single_writer(by_volume=False)
     states = (fleet.state(rule.cluster, workload.ref) for rule in workload.placement)
     return workload.has_single_writer(by_volume=any(state and state.single_writer for state in states))
 

@@ -160,7 +160,9 @@ def _count_reached_replicas(
             clients, need, {row.cluster: row.ready for row in move.placements}, floor=application.floor
         )
         whole = need if fleet.unplanned else need_during_drain(clients, need, fleet.sources)
-        reached = service(changed, whole, dict(move.credited), floor=application.floor)
+        reached = (
+            after if whole is need else service(changed, whole, dict(move.credited), floor=application.floor)
+        )
         lacking = reached.starved(None if to_standby else before)
         if short := {name: least for name, least in lacking.items() if fleet.credited(name)}:
             starved[move.workload.ref] = short

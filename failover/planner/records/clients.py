@@ -7,22 +7,25 @@ from its zone, and `held.resting` remembers the baseline weights of the values t
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
+from functools import cached_property
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.endpoints import PublishedValues
 from failover.model.ids import ClusterName, ZoneName
-from failover.model.members import Routing
+from failover.model.members import Routing, Weight
 from failover.model.policy import Application
+from failover.model.ratios import Exact, quotient, sum_of
 from failover.model.records import RecordChange, RecordSet, RecordType
 from failover.model.zones import DNSName, Publish
 
 Shares = dict[ClusterName, Fraction]
+ClusterWeights = dict[ClusterName, Exact]
 Values = PublishedValues
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Clients:
     """The record sets of one application. `values`: each cluster's record values, by record type.
 
@@ -37,10 +40,14 @@ class Clients:
     """Whether DNS tells where all clients go: the application has DNS names, and each was read from some zone and points into the
     fleet.
     """
+    _shares: dict[object, Shares] = field(default_factory=dict, init=False, compare=False, repr=False)
+    """Results by their arguments. A plan asks for the same shares several times for each workload."""
 
     def after(self, changes: Iterable[tuple[ZoneName | None, RecordChange]]) -> "Clients":
         """Returns the state after these record changes, which may send clients to a destination outside the fleet."""
         changed = {(zone, change.after.key): change.after for zone, change in changes}
+        if not changed:
+            return self
         names = {name: changed.get((name.zone, held.key), held) for name, held in self.names.items()}
         inside = all(
             self._answered_weights(name, held) for name, held in names.items() if held is not self.names[name]
@@ -49,10 +56,13 @@ class Clients:
 
     def shares(self, baseline: Mapping[ClusterName, int]) -> Shares:
         """Returns the share of clients for each cluster in the DNS answers. `baseline`: the baseline replicas."""
-        return _mean(
-            _weights_to_shares(held, self._answered_weights(name, held), baseline)
-            for name, held in self.names.items()
-        )
+        key = ("now", *baseline.items())
+        if (found := self._shares.get(key)) is None:
+            found = self._shares[key] = _mean_shares(
+                _effective_weights(held, self._answered_weights(name, held), baseline)
+                for name, held in self.names.items()
+            )
+        return dict(found)
 
     def baseline_shares(
         self, baseline: Mapping[ClusterName, int], beside: Collection[ClusterName] = ()
@@ -62,27 +72,20 @@ class Clients:
 
         A routing record that the policy does not list keeps its owner's weight.
         """
-        found = []
-        for name, held in self.names.items():
-            weights = {
-                one: weight
-                for one in (self.clusters if held.steered else name.clusters)
-                if (baseline.get(one) or one in beside)
-                and (weight := self._baseline_weight(name, held, one, raised=one in beside))
-            }
-            found.append(
-                _weights_to_shares(
-                    held, dict(list(weights.items())[:1]) if _publishes_one(name) else weights, baseline
-                )
+        key = (frozenset(beside), *baseline.items())
+        if (found := self._shares.get(key)) is None:
+            found = self._shares[key] = _mean_shares(
+                _effective_weights(held, self._baseline_weights(name, held, baseline, beside), baseline)
+                for name, held in self.names.items()
             )
-        return _mean(found)
+        return dict(found)
 
-    @property
+    @cached_property
     def listed(self) -> frozenset[ClusterName]:
         """The clusters that the policy lists for any DNS name."""
         return frozenset(one for name in self.names for one in name.clusters)
 
-    @property
+    @cached_property
     def normally_published(self) -> frozenset[ClusterName]:
         """The clusters that get clients whenever they serve. Excludes standby clusters, and DNS names that publish only one
         cluster.
@@ -94,7 +97,7 @@ class Clients:
             if self._baseline_weight(name, held, one)
         )
 
-    @property
+    @cached_property
     def whole(self) -> frozenset[ClusterName]:
         """The clusters that get their full share of some DNS name, as at the end of a failback."""
         return frozenset(
@@ -104,7 +107,7 @@ class Clients:
             if not any(rest.value in self.values[name.record_type, one] for rest in held.resting)
         )
 
-    @property
+    @cached_property
     def secondaries(self) -> frozenset[ClusterName]:
         """The clusters whose secondary record is on. The provider sends clients there if its health check of the primary fails."""
         return frozenset(
@@ -117,43 +120,55 @@ class Clients:
             if canonical_value(name.record_type, value) in self.values.get((name.record_type, one), ())
         )
 
-    @property
+    @cached_property
     def has_raised_standby(self) -> bool:
         """Whether a weighted DNS name sends clients to a routing record whose owner gave it weight 0."""
         weighted = (held for held in self.names.values() if held.routing is Routing.WEIGHTED)
         return any(held.is_standby(value) for held in weighted for value in held.answered)
 
-    def _answered_weights(self, name: DNSName, held: RecordSet) -> Shares:
+    def _answered_weights(self, name: DNSName, held: RecordSet) -> ClusterWeights:
+        kind, found = name.record_type, ClusterWeights()
         weights = {
-            canonical_value(name.record_type, one): Fraction(held.weight_of(one) if held.weights else 1)
+            canonical_value(kind, one): _exact(held.weight_of(one)) if held.weights else 1
             for one in held.answered
         }
-        found = {
-            one: sum(
-                (weights.get(value, Fraction()) for value in self.values.get((name.record_type, one), ())),
-                Fraction(),
-            )
-            for one in self.clusters
+        for one in dict.fromkeys(self.clusters):
+            for value in self.values.get((kind, one), ()):
+                if weight := weights.get(value):
+                    found[one] = found.get(one, 0) + weight
+        return found
+
+    def _baseline_weights(
+        self,
+        name: DNSName,
+        held: RecordSet,
+        baseline: Mapping[ClusterName, int],
+        beside: Collection[ClusterName],
+    ) -> ClusterWeights:
+        weights = {
+            one: weight
+            for one in (self.clusters if held.steered else name.clusters)
+            if (baseline.get(one) or one in beside)
+            and (weight := self._baseline_weight(name, held, one, raised=one in beside))
         }
-        return {one: weight for one, weight in found.items() if weight}
+        return dict(list(weights.items())[:1]) if _publishes_one(name) else weights
 
     def _baseline_weight(
         self, name: DNSName, held: RecordSet, cluster: ClusterName, *, raised: bool = False
-    ) -> Fraction:
+    ) -> Exact:
         """Returns the cluster's baseline weight. With `raised`, a standby record counts with its current weight."""
         values = self.values.of(name, cluster)
         if not held.weights:
-            return Fraction(len(values))
-        usual = 0 if held.steered else max(map(held.baseline_weight, held.values))
+            return len(values)
         weights = (
             (held.weight_of(one) if raised else 0)
             if held.is_standby(one)
             else held.baseline_weight(one)
             if one in held.values
-            else usual
+            else (0 if held.steered else max(map(held.baseline_weight, held.values)))
             for one in values
         )
-        return sum(map(Fraction, weights), Fraction())
+        return sum(map(_exact, weights))
 
 
 def clients_of(
@@ -173,23 +188,29 @@ def clients_of(
     leading = {
         keys[name] for name, held in names.items() if found._answered_weights(name, replace(held, weights=()))
     }
-    return replace(found, known=bool(keys) and leading == set(keys.values()))
+    return Clients(names, values, clusters, known=bool(keys) and leading == set(keys.values()))
 
 
 def _publishes_one(name: DNSName) -> bool:
     return name.publish is Publish.FIRST or name.record_type is RecordType.CNAME
 
 
-def _weights_to_shares(held: RecordSet, weights: Shares, baseline: Mapping[ClusterName, int]) -> Shares:
+def _exact(weight: Weight) -> Exact:
+    return weight if isinstance(weight, int) else Fraction(weight)
+
+
+def _effective_weights(
+    held: RecordSet, weights: ClusterWeights, baseline: Mapping[ClusterName, int]
+) -> ClusterWeights:
     if held.routing is Routing.LATENCY and any(baseline.get(one) for one in weights):
-        weights = {one: Fraction(baseline.get(one, 0)) for one in weights}
-    whole = sum(weights.values())
-    return {one: weight / whole for one, weight in weights.items()}
+        return {one: baseline.get(one, 0) for one in weights}
+    return weights
 
 
-def _mean(each: Iterable[Shares]) -> Shares:
-    some, found = [shares for shares in each if shares], defaultdict[ClusterName, Fraction](Fraction)
-    for shares in some:
-        for one, share in shares.items():
-            found[one] += share / len(some)
-    return dict(found)
+def _mean_shares(by_name: Iterable[ClusterWeights]) -> Shares:
+    some, parts = [weights for weights in by_name if weights], defaultdict[ClusterName, list[Fraction]](list)
+    for weights in some:
+        whole = sum(weights.values()) * len(some)
+        for one, weight in weights.items():
+            parts[one].append(quotient(weight, whole))
+    return {one: sum_of(own) if len(own) > 1 else own[0] for one, own in parts.items()}

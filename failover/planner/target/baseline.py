@@ -21,7 +21,7 @@ from failover.planner.databases.beside import STANDBY_GROUPS
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer, replica_requests
 from failover.planner.objects.webhook_workloads import companions, is_webhook_workload
-from failover.planner.target.cluster_replicas import ClusterReplicas, replicas_by_cluster
+from failover.planner.target.cluster_replicas import ClusterReplicas
 from failover.planner.target.division import divide_replicas, fill_by_weight, placement_digest
 from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.target.succession import replaced_clusters
@@ -105,7 +105,7 @@ def _baseline_is_at_standby(item: WorkloadReplicas) -> bool:
 
 
 def _recorded_replicas(fleet: FleetView, application: Application, workload: Workload) -> WorkloadReplicas:
-    rows = replicas_by_cluster(fleet.moves, application.name, workload, fleet.inventories, fleet.snapshot.now)
+    rows = fleet.replicas(application.name, workload)
     records = fleet.moves.records.get(workload.ref, {})
     found = WorkloadReplicas(
         workload=workload, clusters=rows, derived=any(one.resting.derived for one in records.values())

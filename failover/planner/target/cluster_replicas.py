@@ -185,14 +185,12 @@ def replicas_by_cluster(
     """Returns the workload's counts in each known cluster of its placement, and in recorded clusters that have since left the
     placement.
     """
-    names = dict.fromkeys(
-        (*(rule.cluster for rule in workload.placement), *moves.records.get(workload.ref, ()))
-    )
-    found = (
-        (name, cluster_replicas(moves, application, workload, name, inventories.get(name), now))
-        for name in names
-    )
-    return {name: one for name, one in found if one is not None}
+    placed = [rule.cluster for rule in workload.placement]
+    return {
+        name: one
+        for name in dict.fromkeys((*placed, *moves.records.get(workload.ref, ())))
+        if (one := cluster_replicas(moves, application, workload, name, inventories.get(name), now))
+    }
 
 
 def has_unrecorded_count(

@@ -42,7 +42,7 @@ def simulate_losses(
     losses: Sequence[joint.SiteGroup],
 ) -> list[SimulatedLoss]:
     """One result for each loss, in their order."""
-    from failover.planner.placement.engine.survivability import survivability
+    from failover.planner.placement.engine.solve_cache import survivability_cached
 
     groups = [group for application in fleet.policy.applications for group in groups_of(fleet, application)]
     divided, each = dict(cases), list[PlacementRequest]()
@@ -57,7 +57,9 @@ def simulate_losses(
     problem = problem_of(fleet, list(divided.values()), free, targets, survey=True)
     singles = any(case.single for case in divided.values())
     answers = (
-        survivability(problem, losses, losses=singles) if divided else [_empty_result(one) for one in losses]
+        survivability_cached(problem, losses, losses=singles)
+        if divided
+        else [_empty_result(one) for one in losses]
     )
     before_new_nodes = {
         rule.cluster

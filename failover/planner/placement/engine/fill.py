@@ -148,11 +148,10 @@ def fill(state: EngineState, ask: FillRequest, *, fresh: bool = False) -> None:
     meanwhile.
     """
     for number in range(ROUNDS_MAX):
-        open_ = _open_rows(state, ask)
+        if not ask.quota.any() or not (open_ := _open_rows(state, ask)).any():
+            return
         if not open_.all():
             ask = ask.narrowed(open_)
-        if not len(ask.rows):
-            return
         proposal = _propose(state, ask, fresh, number)
         asked = np.flatnonzero(proposal)
         if not len(asked):
