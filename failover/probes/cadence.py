@@ -88,6 +88,8 @@ class LagMeter:
 
     def worst(self, since_mono: float) -> float:
         """The longest lag in seconds of the sleeps that ended after `since_mono`."""
+        if not self._lags:
+            return 0.0
         return max((lag for ended, lag in self._lags if ended >= since_mono), default=0.0)
 
     def explains_failure(self, started_mono: float, timeout_s: float) -> bool:
@@ -309,8 +311,10 @@ class ProbeRunner:
         self, definition: ProbeDefinition, result: ProbeResult, started: float
     ) -> ProbeResult:
         """Lag explains a missing answer, or the server's complaint about a slow request, but no other status."""
-        if result.status not in (0, HTTPStatus.REQUEST_TIMEOUT) or not (
-            result.outcome.counts_as_failure and self.lag.explains_failure(started, definition.timeout_s)
+        if not (
+            result.outcome.counts_as_failure
+            and result.status in (0, HTTPStatus.REQUEST_TIMEOUT)
+            and self.lag.explains_failure(started, definition.timeout_s)
         ):
             return result
         detail = (

@@ -35,3 +35,15 @@ def test_a_lasting_failure_may_begin_no_page_once_requests_have_passed_for_ten_s
         found = series.finding(at + 1, 30.0)
         assert found.recent is (at < 80)
     assert found.lasting
+
+
+def test_the_finding_of_a_failing_check_follows_each_sample_and_the_time() -> None:
+    series = CheckSeries()
+    for at in range(12):
+        reason = FailureReason(f"HTTP {500 + at}")
+        series.add(CheckSample(at, f"vantage-{at % 2}", False), reason, vantages=2, fresh_s=30.0)
+        found = series.finding(at, 30.0)
+    assert found.sentence.startswith("HTTP 511 (12 of 12 requests failed")
+    assert found.recent
+    assert not series.finding(25.0, 30.0).recent
+    assert series.finding(45.0, 30.0).sentence == "no vantage has run the check recently"

@@ -13,7 +13,7 @@ from failover.controller.state.context import Context
 from failover.health.service.suspension import FOLLOW_S
 from failover.model.guard_settings import AddReplicas
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.policy import Application, Mode, TrafficOrder
+from failover.model.policy import Application, Mode
 from failover.model.service import FailureCause, ServiceHealth, ServiceReader, ServiceState, Strength
 from failover.model.suspensions import AddressReason, Suspension, why_not_adaptive
 from failover.planner.clients.latest_probes import LatestProbes
@@ -84,11 +84,7 @@ class FailingPlaces:
         context = self._context
         down = (one.subject for one in context.judgement.verdicts if one.kind.no_longer_serves)
         found = {one.application for one in down if one.application and probes.answers(one.cluster)}
-        if adaptive := {
-            one.name for one in context.policy.applications if one.traffic is TrafficOrder.ADAPTIVE
-        }:
-            found |= adaptive.intersection(name for name, _ in context.services.failing())
-        return found
+        return found.union(name for name, _ in context.services.failing(only_adaptive=True))
 
     def _in_use(self, application: Application, places: PlaceValues) -> PlaceValues:
         away = self._context.history.away

@@ -41,7 +41,7 @@ class AddressSuspender:
         if now < self._next_look:
             return []
         adaptive = self._applications()
-        failing = context.services.failing() if adaptive else {}
+        failing = context.services.failing(only_adaptive=True) if adaptive else {}
         names = adaptive.keys() & {
             *(name for (name, _), one in failing.items() if one.has_clients),
             *(one.application for one in context.history.suspensions.values() if one.active),

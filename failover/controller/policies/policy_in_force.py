@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from failover.controller.own_vantage import OwnVantage
 from failover.controller.policies.policy_watcher import NO_MANIFESTS, PolicySource
-from failover.controller.state.check_scopes import check_scopes_of
+from failover.controller.state.check_scopes import ScopeFinder
 from failover.controller.state.context import Context
 from failover.controller.state.probes import ActiveProbes
 from failover.model.bursts import as_check
@@ -39,6 +39,7 @@ class ActivePolicy:
     ) -> None:
         self._context, self._vantage, self._open_targets = context, vantage, open_targets
         self.source, self.probes = source, ActiveProbes(context.ports, source.read_ca)
+        self._scopes = ScopeFinder(context)
         self._observing = False
         self._changes: asyncio.Queue[Policy] = asyncio.Queue()
         self._opening = asyncio.Lock()
@@ -113,7 +114,7 @@ class ActivePolicy:
 
     def follow_duties(self) -> None:
         """Check each application in the clusters that should serve it now."""
-        if (duties := check_scopes_of(self._context)) != self.probes.duties:
+        if (duties := self._scopes.scopes()) != self.probes.duties:
             self.probes.define_checks(self._context.policy, duties)
             self._send_probes()
 

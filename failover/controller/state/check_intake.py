@@ -20,28 +20,37 @@ class CheckIntake:
         self._context = context
         self._latest: dict[tuple[str | bool, ...], tuple[str, int, float]] = {}
         """By vantage and series: the boot, number and time of its latest answer."""
-        self._applications: tuple[Policy | None, dict[ApplicationName | None, Application]] = (None, {})
+        self._policy: Policy | None = None
+        self._applications: dict[ApplicationName | None, Application] = {}
+        self._names: set[tuple[ApplicationName | None, str]] = set()
+        """Each application's DNS names, and the hosts that are requested for them."""
+        self._measures_clients = False
 
     def take(self, observation: Observation, suspect: str) -> None:
         """Records one result, unless its subject is not in the policy. `suspect`: why the vantage distrusts its own results."""
-        context, cluster = self._context, observation.subject.cluster
-        application, clusters = self._application(observation), context.policy.fleet.region_of
-        if observation.subject.application and not (application and _is_known(application, observation)):
+        context, subject = self._context, observation.subject
+        if self._policy is not context.policy:
+            self._follow(context.policy)
+        application = self._applications.get(subject.application)
+        if subject.application and not (application and self._is_known(observation)):
             return
-        self._log(observation, suspect)
+        at_mono = context.ports.clock.now().mono - observation.age_s
+        by_name, people = observation.signal is Signal.BY_NAME, context.operator_state
+        if people.cordons and observation.vantage in people.cordoned_vantages:
+            suspect = "it is cordoned"
+        elif not by_name:
+            self._log(observation, at_mono, suspect)
         if application is None or observation.recheck:
             return
-        if observation.vantage in context.operator_state.cordoned_vantages:
-            suspect = "it is cordoned"
-        at_mono = context.now().mono - observation.age_s
+        cluster, reached, clusters = subject.cluster, observation.reached, context.policy.fleet.region_of
         if observation.kept is not None:
             if observation.kept.id == order_id(context) and cluster in clusters:
                 context.kept_counts.add(observation, at_mono, suspect)
             return
-        if not all(one in clusters for one in (cluster, observation.reached) if one):
+        if (cluster and cluster not in clusters) or (reached and reached not in clusters):
             return
         key = (observation.vantage, application.name, cluster, observation.name, bool(observation.burst))
-        boot_id, sequence, last_mono = self._latest.get(key, ("", -1, float("-inf")))
+        boot_id, sequence, last_mono = self._latest.get(key) or ("", -1, float("-inf"))
         if observation.sequence <= sequence if observation.boot_id == boot_id else at_mono < last_mono:
             return
         at_mono = max(at_mono, last_mono)
@@ -55,25 +64,31 @@ class CheckIntake:
             meaning = context.checks.take(observation, at_mono, counts=counts)
             if counts and cluster and meaning is not None and application.traffic is TrafficOrder.ADAPTIVE:
                 context.strain[application.name, cluster].take(observation, at_mono, served=meaning)
-        if observation.signal is Signal.BY_NAME and context.policy.measures_clients:
+        if by_name and self._measures_clients:
             self._keep_sample(application, observation, at_mono, suspect, meaning)
 
-    def _log(self, observation: Observation, suspect: str) -> None:
+    def _log(self, observation: Observation, at_mono: float, suspect: str) -> None:
         """Adds a direct request to its endpoint's log. The passes of a suspect vantage still count."""
-        context = self._context
-        if (
-            observation.signal is Signal.BY_NAME
-            or observation.vantage in context.operator_state.cordoned_vantages
-        ):
-            return
-        passed = context.checks.shows_life(observation)
+        checks = self._context.checks
+        passed = checks.shows_life(observation)
         if passed or (passed is False and not suspect):
-            context.checks.logs.take(observation, context.now().mono - observation.age_s, passed=passed)
+            checks.logs.take(observation, at_mono, passed=passed)
 
-    def _application(self, observation: Observation) -> Application | None:
-        if self._applications[0] is not (policy := self._context.policy):
-            self._applications = (policy, {one.name: one for one in policy.applications})
-        return self._applications[1].get(observation.subject.application)
+    def _follow(self, policy: Policy) -> None:
+        self._policy, self._measures_clients = policy, policy.measures_clients
+        self._applications = {one.name: one for one in policy.applications}
+        self._names = {
+            (one.name, name)
+            for one in policy.applications
+            for dns in one.dns
+            for name in (dns.name, host_of(dns.name))
+        }
+
+    def _is_known(self, observation: Observation) -> bool:
+        is_probe = observation.signal is Signal.DATA_PLANE
+        if not observation.name:
+            return is_probe or bool(observation.burst) or observation.recheck
+        return not is_probe and (observation.subject.application, observation.name) in self._names
 
     def _has_path_problem(self, observation: Observation) -> bool:
         """Whether this vantage votes the whole cluster down although the cluster is not down.
@@ -113,11 +128,3 @@ class CheckIntake:
                 else observation.detail,
             )
         )
-
-
-def _is_known(application: Application, observation: Observation) -> bool:
-    if observation.signal is Signal.DATA_PLANE or (
-        (observation.burst or observation.recheck) and not observation.name
-    ):
-        return not observation.name
-    return any(observation.name in (one.name, host_of(one.name)) for one in application.dns)

@@ -18,17 +18,42 @@ from failover.model.policy import Application, TrafficOrder
 KNATIVE_SERVICE = ("serving.knative.dev", "Service")
 
 
-def check_scopes_of(context: Context) -> dict[ApplicationName, CheckScope]:
-    published = published_clusters(context.policy, context.history.written, context.observed.zones)
-    knative = {
+class ScopeFinder:
+    """Computes the scopes again only when one of their inputs has changed."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._inputs: tuple[object, ...] = ()
+        self._scopes: dict[ApplicationName, CheckScope] = {}
+
+    def scopes(self) -> dict[ApplicationName, CheckScope]:
+        context, observed = self._context, self._context.observed
+        policy, history, knative = context.policy, context.history, _knative_applications(context)
+        # A cluster whose first replicas are starting is not expected to answer yet.
+        starting = {one.name for one in policy.applications if stops_or_starts(context, one)}
+        workloads = {name: one.workloads for name, one in observed.inventories.items()}
+        inputs = (history, policy, knative, starting, dict(observed.zones), workloads)
+        if inputs != self._inputs:
+            published = published_clusters(policy, history.written, observed.zones)
+            self._scopes = {
+                one.name: _check_scope(
+                    context,
+                    one,
+                    () if one.name in starting else published[one.name],
+                    knative=one.name in knative,
+                )
+                for one in policy.applications
+            }
+        self._inputs = inputs  # even if equal: the same objects compare faster
+        return self._scopes
+
+
+def _knative_applications(context: Context) -> set[ApplicationName]:
+    return {
         release.application
         for release in context.releases.in_force()
         for objects in islice(release.clusters.values(), 1)
         if any((one.ref.group, one.ref.kind) == KNATIVE_SERVICE for one in objects)
-    }
-    return {
-        one.name: _check_scope(context, one, published[one.name], knative=one.name in knative)
-        for one in context.policy.applications
     }
 
 
@@ -59,8 +84,6 @@ def _check_scope(
         bool(application.workloads_at(one)) for one in application.clusters
     )
     wants |= not any(one.exists for one in every)  # as after a rename: something else may serve the name
-    if stops_or_starts(context, application):
-        published = ()  # a cluster whose first replicas are starting is not expected to answer yet
     suspended = {
         cluster
         for cluster in application.clusters

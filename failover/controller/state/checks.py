@@ -14,10 +14,11 @@ from failover.health.checks.turns import BurstTurns
 from failover.health.checks.vantage_places import VantagePlaces
 from failover.health.endpoints.fleet import EndpointLogs
 from failover.model.bursts import BurstOrder
-from failover.model.checks import Certificate, CheckFinding, CheckScope, CheckScopes, ServiceState
+from failover.model.checks import Certificate, CheckFinding, CheckScope, CheckScopes
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeResult
 from failover.model.policy import Policy
+from failover.model.service import ApplicationPlace
 
 Places = Mapping[tuple[ApplicationName, ClusterName], str]
 
@@ -92,7 +93,7 @@ class Checks:
         """True for a pass, False for a failure that counts towards a dead endpoint, and otherwise None."""
         if observation.name and observation.subject.application:
             return self._of(observation.subject.application).shows_life(observation, self._mono())
-        return None if observation.outcome is Outcome.LOCAL else observation.outcome.is_success
+        return observation.outcome.is_success or (None if observation.outcome is Outcome.LOCAL else False)
 
     def judge_own(self, definition: ProbeDefinition, result: ProbeResult) -> CheckFinding:
         return self._of(ApplicationName(definition.subject.application or "")).judge_own(
@@ -142,13 +143,15 @@ class Checks:
     ) -> Iterator[tuple[ClusterName, CheckFinding]]:
         return self._of(application).failures_by_name(self._mono(), lost)
 
-    def failing(self) -> Places:
-        """Where the check fails now, with the reason."""
+    def failing(
+        self, among: Collection[ApplicationName] | None = None
+    ) -> dict[ApplicationPlace, CheckFinding]:
+        """Where the checks of these applications, or of all, fail now."""
+        now = self._mono()
         return {
-            (name, cluster): found.sentence
-            for name in sorted(self._troubled)
-            for cluster in sorted(self.duty(name).serving)
-            if (found := self.finding(name, cluster)).state is ServiceState.FAILING
+            (name, cluster): found
+            for name in sorted(self._troubled if among is None else self._troubled.intersection(among))
+            for cluster, found in self._of(name).failing(now)
         }
 
     def uncovered(self) -> Places:

@@ -63,29 +63,45 @@ class Services:
     def of_application(self, application: Application) -> ApplicationHealth:
         return self._assess(application, self._from.now().mono)[0]
 
-    def failing(self) -> dict[ApplicationPlace, ServiceHealth]:
-        """The values that are `failing`, for a snapshot. Only places with some sign of failure are computed."""
+    def failing(self, *, only_adaptive: bool = False) -> dict[ApplicationPlace, ServiceHealth]:
+        """The values that are `failing`. Only places with some sign of failure are computed."""
+        among = self._adaptive() if only_adaptive else None
+        if only_adaptive and not among:
+            return {}
+        now, findings = self._from.now().mono, self._from.checks.failing(among)
+        values = (
+            ((name, cluster), assess_place(cluster, seen, self._onsets.get(name, {}), now)[0])
+            for name, clusters in sorted(self._suspects(findings, now).items())
+            if among is None or name in among
+            for cluster, seen in self._evidence(
+                name, self._expected(name, clusters), findings=findings
+            ).items()
+            if seen.expected or seen.empty
+        )
+        return {place: one for place, one in values if one.state is ServiceState.FAILING}
+
+    def _suspects(
+        self, failed_checks: Iterable[ApplicationPlace], now: float
+    ) -> dict[ApplicationName, set[ClusterName]]:
         policy, suspects = self._from.policy, defaultdict[ApplicationName, set[ClusterName]](set)
         down = [one.subject for one in self._from.judgement.verdicts if one.kind.no_longer_serves]
         lost = {one.cluster for one in down if one.application is None}
         for name, cluster in (
-            *self._from.checks.failing(),
+            *failed_checks,
             *((name, cluster) for name, onsets in self._onsets.items() for cluster in onsets if cluster),
             *((one.application, one.cluster) for one in down if one.application),
             *((one.name, cluster) for cluster in lost for one in policy.applications),
         ):
             suspects[name].add(cluster)
-        now, adaptive, checks = self._from.now().mono, self._adaptive(), self._from.checks
+        adaptive, checks = self._adaptive(), self._from.checks
         for where, whose in (*checks.logs.all_dead(now), *((one, "") for one in checks.lossy)):
             for name in adaptive & {whose} if whose else adaptive:
                 suspects[name].add(ClusterName(where))
-        values = (
-            ((name, cluster), assess_place(cluster, seen, self._onsets.get(name, {}), now)[0])
-            for name, clusters in sorted(suspects.items())
-            for cluster, seen in self._evidence(name, sorted(clusters)).items()
-            if seen.expected or seen.empty
-        )
-        return {place: one for place, one in values if one.state is ServiceState.FAILING}
+        return suspects
+
+    def _expected(self, name: ApplicationName, clusters: Iterable[ClusterName]) -> list[ClusterName]:
+        serving = self._from.checks.duty(name).serving
+        return sorted([one for one in clusters if one in serving or (name, one) in self._empty])
 
     def advance(
         self,
@@ -155,17 +171,21 @@ class Services:
         clusters: Iterable[ClusterName],
         own: CheckFinding | None = None,
         cached: Collection[ApplicationPlace] = (),
+        findings: Mapping[ApplicationPlace, CheckFinding] = {},
     ) -> dict[ClusterName, PlaceEvidence]:
-        """The evidence for these clusters, and for any other at which requests through DNS fail."""
+        """The evidence for these clusters, and for any other at which requests through DNS fail. `findings`: those known already."""
         checks, judgement = self._from.checks, self._from.judgement
         serving, published = checks.duty(name).serving, self._published.get(name)
         through_dns = dict(checks.failures_by_name(name))
         if lost := [one for one in through_dns if self._is_down(name, one)]:
             through_dns = dict(checks.failures_by_name(name, lost))
+        if not (clusters := dict.fromkeys((*clusters, *through_dns))):
+            return {}
         adaptive, flapping = name in self._adaptive(), checks.logs.flapping.get(name, {})
+        alike_mono = max(self._alike_mono.get(name, -inf), self._relieved_mono(name)) if adaptive else -inf
         return {
             cluster: PlaceEvidence(
-                check=checks.finding(name, cluster),
+                check=findings.get((name, cluster)) or checks.finding(name, cluster),
                 expected=cluster in serving,
                 has_clients=cluster in published
                 if published is not None
@@ -179,10 +199,10 @@ class Services:
                 empty=(name, cluster) in self._empty,
                 shortage=self._shortages.get((name, cluster)),
                 flapping=judgement.intermittent_at(cluster) or flapping.get(cluster),
-                rule=self._rule(name, cluster) if adaptive else None,
+                rule=self._rule(name, cluster, alike_mono) if adaptive else None,
                 passing_since_mono=self._passing_since(name, cluster) if adaptive else None,
             )
-            for cluster in dict.fromkeys((*clusters, *through_dns))
+            for cluster in clusters
         }
 
     def _adaptive(self) -> frozenset[ApplicationName]:
@@ -191,13 +211,13 @@ class Services:
             self._adaptive_in = (policy, frozenset(names))
         return self._adaptive_in[1]
 
-    def _rule(self, name: ApplicationName, cluster: ClusterName) -> SuspensionRule:
+    def _rule(self, name: ApplicationName, cluster: ClusterName, alike_mono: float) -> SuspensionRule:
         return SuspensionRule(
             logs=self._from.checks.logs,
             application=name,
             cluster=cluster,
             peers=self._from.checks.duty(name).serving - {cluster},
-            alike_mono=max(self._alike_mono.get(name, -inf), self._relieved_mono(name)),
+            alike_mono=alike_mono,
             lossy=self._from.checks.lossy.get(cluster),
             timing=self._from.policy.fleet.timing,
             now=self._from.now().mono,
@@ -212,8 +232,12 @@ class Services:
         """The cluster must answer from outside too. Its probes stand in for the checks of an application that has none."""
         logs, now, timing = self._from.checks.logs, self._from.now().mono, self._from.policy.fleet.timing
         since = self._from.checks.passing_since(name, cluster)
-        passed = max(logs.passed_mono((cluster, whose)) for whose in ("", name))
-        if since is None or now - passed > timing.evidence_max_age_s:
+        if since is None:
+            return None
+        if (
+            now - max(logs.passed_mono((cluster, "")), logs.passed_mono((cluster, name)))
+            > timing.evidence_max_age_s
+        ):
             return None
         if since == -inf:
             verdict = self._from.judgement.of_cluster(cluster)

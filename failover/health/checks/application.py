@@ -13,7 +13,8 @@ from failover.health.checks.comparison import Comparison
 from failover.health.checks.interpretation import CheckResult, cause_of
 from failover.health.checks.passes import NO_CLUSTER, CheckKey, Passes
 from failover.health.checks.samples import REQUESTS_KEPT, CheckSample
-from failover.health.checks.series import PAGE_AFTER_S, CheckSeries, FailureReason
+from failover.health.checks.sent import SentChecks, check_key, max_age_s
+from failover.health.checks.series import NO_FAILURE, PAGE_AFTER_S, CheckSeries, FailureReason
 from failover.health.checks.significance import FAILURES_MIN, VANTAGES_MIN, WORSE_TIMES
 from failover.health.checks.vantage_places import VantagePlaces
 from failover.model.bursts import ProbeKey, is_slow
@@ -22,7 +23,6 @@ from failover.model.ids import ClusterName
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeResult, Signal
 from failover.model.service import FailureCause, ServiceState
 
-LATE_S = 5.0
 NOT_READ_YET = CheckScope(unchecked="the application's workloads have not been read yet")
 NO_CHECK = "no health check for the application can be inferred from the cluster's probe and endpoint"
 WORST_FIRST = (ServiceState.FAILING, ServiceState.UNVERIFIED, ServiceState.SERVING)
@@ -52,6 +52,8 @@ class ApplicationChecks:
         self.down: Collection[ClusterName] = ()
         self.places = VantagePlaces()
         self._series: dict[CheckKey, CheckSeries] = {}
+        self._failing: set[CheckKey] = set()
+        """The keys of the series that are `failing`."""
         self._led_to: dict[tuple[str, str], _DNSAnswer] = {}
         """By host and vantage."""
         self._paged_hosts: set[str] = set()
@@ -69,49 +71,32 @@ class ApplicationChecks:
     ) -> None:
         """Updates the checks that the fleet's `vantages` send. An answer that takes longer than `slow_ms` fails."""
         self.duty, self._vantages, self._slow_ms = duty, max(1, min(VANTAGES_MIN, vantages)), slow_ms
-        self._definitions = {
-            self._key(host_of(one.name), one.subject.cluster, by_name=one.by_name is not None): one
-            for one in definitions
-            if not duty.unchecked and (one.inferred or self.has_probe)
-        }
-        self._at_cluster: dict[ClusterName, list[CheckKey]] = {}
-        for key, one in self._definitions.items():
-            if not (key.by_name or one.certificate_only):
-                self._at_cluster.setdefault(key.cluster, []).append(key)
-        self._series = {key: one for key, one in self._series.items() if self._is_relevant(key)}
+        self._sent = SentChecks(duty, definitions, has_probe=self.has_probe)
+        self._series = {key: one for key, one in self._series.items() if self._sent.is_relevant(key)}
+        self._failing.intersection_update(self._series)
         self._suspects = {key: one for key, one in self._series.items() if one.suspect and not key.by_name}
         self.passes.latest = {at: one for at, one in self.passes.latest.items() if at[1] in duty.serving}
-        ages = (_max_age_s(one) for one in self._definitions.values() if not one.certificate_only)
+        ages = (max_age_s(one) for one in self._sent.definitions.values() if not one.certificate_only)
         self.passes.fresh_s = max(ages, default=PAGE_AFTER_S)
 
     def forget_outage(self, cluster: ClusterName) -> None:
         """Discards the results from an outage. Those of a partial failure stay, because its verdict comes and goes by chance."""
         for key, series in list(self._series.items()):
             if key.cluster == cluster and (key.by_name or not series.is_intermittent):
-                del self._series[key]
-                self._suspects.pop(key, None)
+                self._forget(key)
         for series in self._suspects.values():
             series.comparisons.pop(cluster, None)
 
+    def _forget(self, key: CheckKey) -> None:
+        del self._series[key]
+        self._suspects.pop(key, None)
+        self._failing.discard(key)
+
     def _key(self, host: str, cluster: ClusterName, *, by_name: bool = False) -> CheckKey:
-        return CheckKey(f"{host}/" if host and self.has_probe and not by_name else host, cluster, by_name)
-
-    def _definition(self, key: CheckKey) -> ProbeDefinition | None:
-        return self._definitions.get(key._replace(cluster=NO_CLUSTER) if key.by_name else key)
-
-    def _is_relevant(self, key: CheckKey) -> bool:
-        """A request by name counts wherever it arrives. A probe does not count in a cluster that is meant to be empty."""
-        serving = self.duty.serving
-        return self._definition(key) is not None and (
-            bool(serving) if key.by_name else key.cluster in serving
-        )
-
-    def _fresh_s(self, key: CheckKey) -> float:
-        definition = self._definition(key)
-        return _max_age_s(definition, len(self.duty.serving) if key.by_name else 1) if definition else 0.0
+        return check_key(host, cluster, by_name, self.has_probe)
 
     def is_inferred(self, host: str) -> bool:
-        asked = self._definition(CheckKey(host, NO_CLUSTER, by_name=True))
+        asked = self._sent.by_name.get(host)
         return asked is not None and asked.inferred
 
     # -- answers -------------------------------------------------------------------------------------------------------
@@ -124,7 +109,7 @@ class ApplicationChecks:
         by_name = observation.signal is Signal.BY_NAME
         cluster = observation.reached if by_name else observation.subject.cluster
         key = self._key(host_of(observation.name), cluster, by_name=by_name)
-        if (definition := self._definition(key)) is None:
+        if (definition := self._sent.definition(key)) is None:
             return None
         if definition.certificate_only:
             self._take_certificate(key, observation, at_mono)
@@ -134,15 +119,17 @@ class ApplicationChecks:
             self._led_to[key.host, observation.vantage] = _dns_answer(definition, observation, at_mono)
         if counts:
             self.passes.note(key, definition, observation, meaning, at_mono)
-            if self._is_relevant(key):
+            if self._sent.is_relevant(key):
                 passed, reason = self._judge(key, definition, observation, meaning, at_mono)
                 self._add(key, CheckSample(at_mono, observation.vantage, passed, observation.burst), reason)
         return meaning
 
     def shows_life(self, observation: Observation, now_mono: float) -> bool | None:
         """Judges the result of an inferred check for the endpoint's log, which takes it only in place of a probe."""
+        if self.has_probe:
+            return None
         key = self._key(host_of(observation.name), observation.subject.cluster)
-        if self.has_probe or (definition := self._definition(key)) is None or definition.certificate_only:
+        if (definition := self._sent.definition(key)) is None or definition.certificate_only:
             return None
         meaning = self.passes.interpret(key, definition, observation, now_mono)
         return None if meaning is False and cause_of(observation) not in PLAIN_FAILURES else meaning
@@ -173,7 +160,7 @@ class ApplicationChecks:
     ) -> tuple[bool | None, FailureReason]:
         """Whether the request passed in time, and else a reason such as `shop.example.com: HTTP 404, while west passes`."""
         if meaning and not is_slow(result.latency_ms, self._slow_ms):
-            return True, FailureReason()
+            return True, NO_FAILURE
         asked = f"{key.host} through DNS" if key.by_name else key.host or "the application's probe"
         if meaning:
             error = f"slower than the objective of {self._slow_ms:g} ms"
@@ -189,15 +176,23 @@ class ApplicationChecks:
         series = self._series.get(key) or self._series.setdefault(key, CheckSeries())
         if (
             sample.passed
+            and series.suspect
             and self.places.is_inside(sample.vantage, key.cluster)
             and series.spares(sample.vantage)
         ):
             return
         was_failing, before = series.failing, _summary(series)
         series.add(
-            sample, reason, vantages=self._vantages, fresh_s=self._fresh_s(key), down=key.cluster in self.down
+            sample,
+            reason,
+            vantages=self._vantages,
+            fresh_s=self._sent.fresh_s(key),
+            down=key.cluster in self.down,
         )
+        if not (series.suspect or self._suspects or self._failing or self._paged_hosts):
+            return
         self.changes += before != _summary(series)
+        (self._failing.add if series.failing else self._failing.discard)(key)
         if not key.by_name:
             self._track(key, series)
             self._compare(key, sample, changed=was_failing != series.failing)
@@ -208,22 +203,18 @@ class ApplicationChecks:
             if direct in self._series:
                 self._series[direct].note_failure(sample)
                 self._track(direct, self._series[direct])
-        if sample.passed and self.changes:
+        if sample.passed and (was_failing or self._failing):
             self._end_failures_by_name(
                 key.cluster, sample.at_mono, recovered=was_failing and not (series.failing or key.by_name)
             )
 
     def _note_paged(self, key: CheckKey, series: CheckSeries, now_mono: float) -> None:
-        if series.lasting and any(not one.failing for one in self._better_peers(key, series, now_mono)):
-            self._paged_hosts.add(key.host)
-        elif key.host in self._paged_hosts and not any(
-            one.failing for at, one in self._series.items() if at.host == key.host
+        if series.lasting and any(
+            not one.failing for one in _better_peers(series, self._peers(key, now_mono))
         ):
+            self._paged_hosts.add(key.host)
+        elif key.host in self._paged_hosts and not any(at.host == key.host for at in self._failing):
             self._paged_hosts.remove(key.host)
-
-    def _better_peers(self, key: CheckKey, series: CheckSeries, now_mono: float) -> list[CheckSeries]:
-        peers = self._peers(key, now_mono)
-        return [peers[at] for at, one in series.comparisons.items() if one.worse and at in peers]
 
     def _track(self, key: CheckKey, series: CheckSeries) -> None:
         if series.suspect:
@@ -250,12 +241,13 @@ class ApplicationChecks:
 
         A cluster gets so few requests through DNS that those alone could take many minutes to clear it.
         """
-        for key in [key for key in self._series if key.by_name and key.cluster == cluster]:
+        candidates = self._series if recovered else self._failing
+        for key in [key for key in candidates if key.by_name and key.cluster == cluster]:
             series = self._series[key]
             if recovered or (series.failing and series.has_passed_since(at_mono - PAGE_AFTER_S)):
                 states = {one.state for one in self._direct_findings(cluster, at_mono)}
                 if states == {ServiceState.SERVING}:
-                    del self._series[key]
+                    self._forget(key)
                     self.changes += 1
 
     def _take_certificate(self, key: CheckKey, observation: Observation, at_mono: float) -> None:
@@ -281,7 +273,7 @@ class ApplicationChecks:
             if (
                 self.duty.probe_only
                 or key.cluster in self.down
-                or not series.is_fresh(now_mono, self._fresh_s(key))
+                or not series.is_fresh(now_mono, self._sent.fresh_s(key))
             ):
                 continue
             peers = self._peers(key, now_mono)
@@ -305,13 +297,13 @@ class ApplicationChecks:
         wanted += [
             key
             for cluster in sorted(() if self.duty.probe_only else self.duty.awaited)
-            for key in self._at_cluster.get(cluster, ())
+            for key in self._sent.at_cluster.get(cluster, ())
             if cluster not in self.down
             and (one := self._series.get(key))
-            and one.is_fresh(now_mono, self._fresh_s(key))
+            and one.is_fresh(now_mono, self._sent.fresh_s(key))
             and one.lacks_passes
         ]
-        return [self._definitions[key].key for key in dict.fromkeys(wanted)]
+        return [self._sent.definitions[key].key for key in dict.fromkeys(wanted)]
 
     def _peers(self, key: CheckKey, now_mono: float) -> dict[ClusterName, CheckSeries]:
         return {
@@ -321,7 +313,7 @@ class ApplicationChecks:
             and at != key
             and not at.by_name
             and at.cluster not in self.down
-            and one.is_fresh(now_mono, self._fresh_s(at))
+            and one.is_fresh(now_mono, self._sent.fresh_s(at))
         }
 
     # -- findings ------------------------------------------------------------------------------------------------------
@@ -334,17 +326,26 @@ class ApplicationChecks:
                 sentence=self.duty.unchecked or "this cluster is not expected to serve the application now",
             )
         found = list(self._direct_findings(cluster, now_mono))
-        found += [one for at, one in self.failures_by_name(now_mono) if at == cluster]
+        if self._failing:
+            found += [one for at, one in self.failures_by_name(now_mono) if at == cluster]
+        if len(found) == 1:
+            return found[0]
         return worst_of(found) or CheckFinding(state=ServiceState.UNVERIFIED, sentence=NO_CHECK)
+
+    def failing(self, now_mono: float) -> Iterator[tuple[ClusterName, CheckFinding]]:
+        """The clusters whose `finding` is failing."""
+        for cluster in sorted({key.cluster for key in self._failing}):
+            if (found := self.finding(cluster, now_mono)).state is ServiceState.FAILING:
+                yield cluster, found
 
     def passing_since(self, cluster: ClusterName, now_mono: float) -> float | None:
         """Since when the checks in a cluster pass; None if that is not proven, and -inf if no check can tell."""
         if self.duty is NOT_READ_YET or cluster not in self.duty.serving:
             return None
         since = -inf
-        for key in self._at_cluster.get(cluster, ()):
+        for key in self._sent.at_cluster.get(cluster, ()):
             series = self._series.get(key)
-            if series is None or not series.is_fresh(now_mono, self._fresh_s(key)):
+            if series is None or not series.is_fresh(now_mono, self._sent.fresh_s(key)):
                 if key.beside_probe or (key.host and series and (key.host, cluster) not in self.passes.ever):
                     continue
                 return None
@@ -360,15 +361,16 @@ class ApplicationChecks:
 
         A failure that has paged does not end by spreading, unless it is a 404: a new version may have no page at `/`.
         """
-        for key in self._at_cluster.get(cluster, ()):
+        for key in self._sent.at_cluster.get(cluster, ()):
             series = self._series.get(key) or CheckSeries()
             if key.beside_probe and not series.failing:
                 continue
-            found = series.finding(now_mono, self._fresh_s(key))
+            found = series.finding(now_mono, self._sent.fresh_s(key))
             if found.state is not ServiceState.FAILING:
                 yield from () if key.beside_probe else (found,)
                 continue
-            peers, better = self._peers(key, now_mono), self._better_peers(key, series, now_mono)
+            peers = self._peers(key, now_mono)
+            better = _better_peers(series, peers)
             has_spread = key.host in self._paged_hosts and found.cause is not FailureCause.NOT_FOUND
             if not key.beside_probe or has_spread or any(not one.failing for one in better):
                 group = {**peers, cluster: series}
@@ -389,28 +391,28 @@ class ApplicationChecks:
 
         `lost`: clusters that are down. They are taken out of DNS, so an answer with them counts only for its TTL.
         """
-        for key, series in self._series.items():
+        for key, series in self._series.items() if self._failing else ():
             if (
-                key.by_name
-                and series.failing
+                series.failing
+                and key.by_name
                 and any(
                     now_mono <= (one.cached_until if key.cluster in lost else one.heard_until)
                     for (host, _), one in self._led_to.items()
                     if host == key.host and key.cluster in one.clusters
                 )
             ):
-                found = series.finding(now_mono, self._fresh_s(key))
+                found = series.finding(now_mono, self._sent.fresh_s(key))
                 if found.state is ServiceState.FAILING:
                     yield key.cluster, replace(found, source=_source(key))
 
     def uncovered(self, now_mono: float) -> Iterator[tuple[ClusterName, str]]:
         """The empty clusters whose certificate does not cover a DNS name that another cluster's certificate covers."""
         for key, (at_mono, sentence) in self._uncovered.items():
-            asked = self._definitions.get(key)
+            asked = self._sent.definitions.get(key)
             if (
                 asked
                 and asked.certificate_only
-                and now_mono - at_mono <= _max_age_s(asked)
+                and now_mono - at_mono <= max_age_s(asked)
                 and any(
                     host in (key.host, asked.host) and at != NO_CLUSTER and how.covers_name
                     for (host, at), how in self.passes.ever.items()
@@ -441,6 +443,10 @@ def worst_of(findings: Iterable[CheckFinding]) -> CheckFinding | None:
     return found[0] if found else None
 
 
+def _better_peers(series: CheckSeries, peers: dict[ClusterName, CheckSeries]) -> list[CheckSeries]:
+    return [peers[at] for at, one in series.comparisons.items() if one.worse and at in peers]
+
+
 def _fail_alike(group: dict[ClusterName, CheckSeries]) -> bool:
     return all(
         series.failing and not any(one.worse and at in group for at, one in series.comparisons.items())
@@ -467,8 +473,3 @@ def _dns_answer(definition: ProbeDefinition, observation: Observation, at_mono: 
     ttl_s, took_s = observation.answer_ttl_s, observation.started_age_s - observation.age_s
     cached_until = heard_until if ttl_s is None else min(heard_until, at_mono - took_s + ttl_s)
     return _DNSAnswer((*observation.leads_to, observation.reached), heard_until, cached_until)
-
-
-def _max_age_s(definition: ProbeDefinition, addresses: int = 1) -> float:
-    """How long an answer counts. Requests by name take the addresses in turn."""
-    return (1.5 + max(1, addresses)) * definition.interval_s + definition.timeout_s + LATE_S

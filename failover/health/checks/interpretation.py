@@ -23,6 +23,11 @@ def pass_strength(certificate: Certificate) -> Certificate:
     return certificate if certificate.covers_name else Certificate.NOT_ASKED
 
 
+def needs_comparison(answer: Answer, certificate: Certificate) -> bool:
+    """Whether `interpret_answer` may depend on `elsewhere`, which takes a look at every cluster to find."""
+    return answer is not Answer.PASSED or certificate is Certificate.WRONG
+
+
 def interpret_answer(
     answer: Answer, certificate: Certificate, *, before: Certificate | None, elsewhere: Certificate | None
 ) -> bool | None:
@@ -31,10 +36,11 @@ def interpret_answer(
     `before`: the strongest way in which the check has passed in this cluster. `elsewhere`: the strongest way in which it
     passes in another cluster now. None for no pass.
     """
-    had_tls, others_have_tls = (one is not None and one.covers_name for one in (before, elsewhere))
-    if certificate is Certificate.WRONG and (had_tls or others_have_tls):
+    had_tls = before is not None and before.covers_name
+    others_have_tls = elsewhere is not None and elsewhere.covers_name
+    if (had_tls or others_have_tls) and certificate is Certificate.WRONG:
         return False
-    if certificate in (Certificate.UNREACHED, Certificate.UNTRUSTED) and had_tls:
+    if had_tls and certificate in (Certificate.UNREACHED, Certificate.UNTRUSTED):
         return False
     if answer is Answer.PASSED:
         return True

@@ -7,6 +7,7 @@ from failover.health.checks.interpretation import (
     CheckResult,
     answer_of,
     interpret_answer,
+    needs_comparison,
     pass_strength,
 )
 from failover.model.checks import BY_HTTPS, Answer, Certificate
@@ -48,17 +49,21 @@ class Passes:
     ) -> bool | None:
         """Returns True if the result shows that clients are served, False if they fail, and None if it shows neither."""
         if not definition.inferred:
+            if result.outcome.is_success:
+                return True
             # A probe may use a port or path that the public name does not offer.
             proves = result.outcome is not Outcome.LOCAL and (
                 not key.by_name or (key.host, NO_CLUSTER) in self.ever
             )
-            return True if result.outcome.is_success else False if proves else None
+            return False if proves else None
         if _is_vantage_fault(result):
             return None
-        before, elsewhere = self.ever.get((key.host, key.cluster)), self._elsewhere(key, now_mono)[1]
-        if key.cluster == NO_CLUSTER and before is None:
-            elsewhere = None  # a proxy in front of the clusters may answer `/` in its own way
-        return interpret_answer(answer_of(result), result.certificate, before=before, elsewhere=elsewhere)
+        answer, before = answer_of(result), self.ever.get((key.host, key.cluster))
+        # A proxy in front of the clusters may answer `/` in its own way.
+        by_proxy = key.cluster == NO_CLUSTER and before is None
+        compares = not by_proxy and needs_comparison(answer, result.certificate)
+        elsewhere = self._elsewhere(key, now_mono)[1] if compares else None
+        return interpret_answer(answer, result.certificate, before=before, elsewhere=elsewhere)
 
     def note(
         self,
@@ -78,7 +83,8 @@ class Passes:
         if key.cluster != NO_CLUSTER:
             self.latest[place] = (at_mono, how)
         for at in {place, (key.host, NO_CLUSTER)} if key.by_name else {place} if key.host else ():
-            self.ever[at] = max(how, self.ever.get(at, how), key=PASS_STRENGTHS.index)
+            if (before := self.ever.setdefault(at, how)) is not how:
+                self.ever[at] = max(how, before, key=PASS_STRENGTHS.index)
 
     def detail(self, key: CheckKey, result: CheckResult) -> str:
         """What went wrong. HTTPS is left out if nothing says that the application uses it."""

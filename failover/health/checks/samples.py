@@ -5,7 +5,8 @@
 
 import math
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from failover.health.checks.significance import RequestTally, exceeds_background, significantly_exceeds
 
@@ -20,7 +21,7 @@ BURST_PASSES_TIMES, BURST_PASSES_MORE, BURST_PASSES_S = 1.5, 40, 15.0
 REQUESTS_KEPT = 600
 
 
-class CheckSample(NamedTuple):
+class CheckSample(Struct, frozen=True, gc=False):
     """One result, or the sum of `burst` equal results. `passed` is None if the answer proves nothing."""
 
     at_mono: float
@@ -36,24 +37,25 @@ class CheckSample(NamedTuple):
 
 def tally_of(samples: Iterable[CheckSample]) -> RequestTally:
     failed = among = 0
-    for _, _, passed, burst in samples:
-        among += burst or 1
-        failed += 0 if passed else burst or 1
+    for one in samples:
+        among += one.burst or 1
+        if not one.passed:
+            failed += one.burst or 1
     return RequestTally(failed, among)
 
 
 def worst_vantage(samples: Iterable[CheckSample]) -> str:
     """The vantage with the most failures, or ""."""
     failed: dict[str, int] = {}
-    for _, vantage, passed, burst in samples:
-        if not passed:
-            failed[vantage] = failed.get(vantage, 0) + (burst or 1)
+    for one in samples:
+        if not one.passed:
+            failed[one.vantage] = failed.get(one.vantage, 0) + (one.burst or 1)
     return max(failed, key=failed.__getitem__, default="")
 
 
 def _without_worst(samples: Sequence[CheckSample], vantages: int) -> RequestTally:
     worst = worst_vantage(samples) if vantages > 1 else ""
-    return tally_of(one for one in samples if one.vantage != worst)
+    return tally_of([one for one in samples if one.vantage != worst])
 
 
 def exceeds_limit(tally: RequestTally) -> bool:
@@ -75,8 +77,8 @@ def shows_failure(samples: Sequence[CheckSample], vantages: int, *, down: bool =
 def worst_tail(samples: Sequence[CheckSample]) -> Sequence[CheckSample]:
     """The samples since a sharp rise of errors, which the passes before it would hide (Page's CUSUM)."""
     start = score = 0
-    for index, (_, _, passed, burst) in enumerate(samples):
-        score += (burst or 1) * (-1 if passed else 5)
+    for index, one in enumerate(samples):
+        score += (one.burst or 1) * (-1 if one.passed else 5)
         if score <= 0:
             start, score = index + 1, 0
     return samples[start:]
@@ -98,14 +100,17 @@ def last_confirmed(samples: Sequence[CheckSample], vantages: int) -> int:
     return 0
 
 
-def has_recovered(samples: Sequence[CheckSample], vantages: int, chance: float) -> bool:
-    """Whether the latest passes have less than this chance at the earlier failing share, or only stray errors remain."""
+def has_recovered(samples: Sequence[CheckSample], whole: RequestTally, vantages: int, chance: float) -> bool:
+    """Whether the latest passes have less than this chance at the earlier failing share, or only stray errors remain.
+
+    `whole`: the tally of all samples.
+    """
     last = last_confirmed(samples, vantages)
-    before, after = tally_of(samples[: last + 1]), samples[last + 1 :]
+    after = samples[last + 1 :]
+    before = whole.minus(tally_of(after))
     share = before.failed / (before.among + ASSUMED_PASSES)
     needed = round(math.log(chance) / math.log(1 - min(0.9, max(0.1, share))))
     quiet_s = samples[-1].at_mono - samples[last].at_mono
-    whole = before.plus(tally_of(after))
     # A vantage that has failed since then counts only from its own last failure.
     failed_at = {one.vantage: index for index, one in enumerate(after) if not one.passed}
     after = [one for index, one in enumerate(after) if index > failed_at.get(one.vantage, -1)]

@@ -7,6 +7,7 @@ from failover.health.checks.comparison import Comparison
 from failover.health.checks.samples import (
     PASSES_PER_FAILURE,
     REQUESTS_KEPT,
+    STRAY_PASSES,
     CheckSample,
     exceeds_limit,
     has_recovered,
@@ -57,6 +58,9 @@ class FailureReason(NamedTuple):
     error: str = ""
 
 
+NO_FAILURE = FailureReason()
+
+
 class CheckSeries:
     """The results of one check. `failing` says that it fails now, and `lasting` that it has failed long enough to page.
 
@@ -69,6 +73,7 @@ class CheckSeries:
         "_confirmed_mono",
         "_credit",
         "_credit_since",
+        "_failing",
         "_failure",
         "_known_mono",
         "_passed_mono",
@@ -85,7 +90,7 @@ class CheckSeries:
 
     def __init__(self) -> None:
         self._since = self._known_mono = self._passed_mono = self._confirmed_mono = NEVER
-        self._failure, self._unproven = FailureReason(), ""
+        self._failure, self._unproven = NO_FAILURE, ""
         self._bad_path = ("", NEVER)
         self._credit, self._credit_since = 0, NEVER
         self._end()
@@ -95,6 +100,8 @@ class CheckSeries:
         self.tally = RequestTally()
         self.comparisons: dict[ClusterName, Comparison] = {}
         self._samples: list[CheckSample] = []
+        self._failing: CheckFinding | None = None
+        """The finding of a failing check, until the next sample."""
 
     def add(
         self, sample: CheckSample, reason: FailureReason, *, vantages: int, fresh_s: float, down: bool = False
@@ -145,11 +152,10 @@ class CheckSeries:
 
     def failures_by_vantage(self, now_mono: float) -> dict[str, bool]:
         """Whether each vantage that has reported in the last minute has seen a failure in it."""
-        found: dict[str, bool] = {}
-        for one in self._samples:
-            if now_mono - one.at_mono <= PAGE_AFTER_S:
-                found[one.vantage] = found.get(one.vantage, False) or not one.passed
-        return found
+        latest = [one for one in self._samples if now_mono - one.at_mono <= PAGE_AFTER_S]
+        return {one.vantage: False for one in latest} | {
+            one.vantage: True for one in latest if not one.passed
+        }
 
     def spares(self, vantage: str) -> bool:
         """Whether several vantages have lately gone without answers, but not this one. The network loses the requests then."""
@@ -181,30 +187,37 @@ class CheckSeries:
                 else "no vantage has run the check recently"
             )
             return CheckFinding(state=ServiceState.UNVERIFIED, sentence=why)
-        (detail, cause, error), tally = self._failure, self.tally
         passed_mono = None if self._passed_mono == NEVER else self._passed_mono
         if self.failing:
-            failed = [one for one in self._samples if not one.passed]
-            vantages = join_abbreviated(sorted({one.vantage for one in failed}), 3)
-            return CheckFinding(
-                state=ServiceState.FAILING,
-                sentence=f"{detail} ({tally.failed} of {tally.among} requests failed, seen from {vantages})",
-                since_mono=self._since,
-                lasting=self.lasting,
-                recent=now_mono - failed[-1].at_mono <= RECENT_FAILURE_S,
-                partial=self._relapsed
-                or any(one.passed and one.at_mono <= failed[-1].at_mono for one in self._samples),
-                cause=cause,
-                error=error,
-                share=tally.share,
-                passed_mono=passed_mono,
-            )
+            return self._failing_finding(now_mono, passed_mono)
+        detail, cause, _ = self._failure
         if now_mono - self._passed_mono > fresh_s or self._looks_bad(now_mono):
             sentence = f"the last requests failed ({detail})"
             return CheckFinding(
                 state=ServiceState.UNVERIFIED, sentence=sentence, cause=cause, passed_mono=passed_mono
             )
         return CheckFinding(state=ServiceState.SERVING, sentence="the check passes", passed_mono=passed_mono)
+
+    def _failing_finding(self, now_mono: float, passed_mono: float | None) -> CheckFinding:
+        failed_mono = next(one.at_mono for one in reversed(self._samples) if not one.passed)
+        recent = now_mono - failed_mono <= RECENT_FAILURE_S
+        if self._failing is None or self._failing.recent != recent:
+            (detail, cause, error), tally = self._failure, self.tally
+            vantages = join_abbreviated(sorted({one.vantage for one in self._samples if not one.passed}), 3)
+            self._failing = CheckFinding(
+                state=ServiceState.FAILING,
+                sentence=f"{detail} ({tally.failed} of {tally.among} requests failed, seen from {vantages})",
+                since_mono=self._since,
+                lasting=self.lasting,
+                recent=recent,
+                partial=self._relapsed
+                or any(one.at_mono <= failed_mono for one in self._samples if one.passed),
+                cause=cause,
+                error=error,
+                share=tally.share,
+                passed_mono=passed_mono,
+            )
+        return self._failing
 
     def _looks_bad(self, now_mono: float) -> bool:
         if self.tally.failed < 2:
@@ -244,17 +257,16 @@ class CheckSeries:
 
     def _keep(self, sample: CheckSample) -> None:
         self._samples.append(sample)
-        self.tally = self.tally.plus(sample.tally)
+        self.tally, self._failing = self.tally.plus(added := sample.tally), None
         while len(self._samples) > SAMPLES_MAX or self.tally.among > REQUESTS_KEPT:
-            oldest = self._samples.pop(0).tally
-            self.tally = RequestTally(self.tally.failed - oldest.failed, self.tally.among - oldest.among)
+            self.tally = self.tally.minus(self._samples.pop(0).tally)
         for one in self.comparisons.values():
-            one.add_own(sample.tally, sample.at_mono)
+            one.add_own(added, sample.at_mono)
 
     def _judge_suspicion(self, sample: CheckSample, vantages: int, *, down: bool) -> None:
         samples = self._samples
         if sample.passed:
-            if was_stray(samples, vantages):
+            if self.tally.passed >= STRAY_PASSES and was_stray(samples, vantages):
                 worst = worst_vantage(samples)
                 if vantages > 1 and exceeds_limit(tally_of(one for one in samples if one.vantage == worst)):
                     self._bad_path = (worst, sample.at_mono)
@@ -282,7 +294,10 @@ class CheckSeries:
             confirmed = self._samples[last_confirmed(self._samples, vantages)]
             self._confirmed_mono = max(self._confirmed_mono, confirmed.at_mono)
         elif not self.tally.failed or has_recovered(
-            self._samples, vantages, PAGED_RECOVERY_BY_CHANCE if self.lasting else RECOVERY_BY_CHANCE
+            self._samples,
+            self.tally,
+            vantages,
+            PAGED_RECOVERY_BY_CHANCE if self.lasting else RECOVERY_BY_CHANCE,
         ):
             self._end()
             return

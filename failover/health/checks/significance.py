@@ -33,6 +33,9 @@ class RequestTally(NamedTuple):
     def plus(self, other: "RequestTally") -> "RequestTally":
         return RequestTally(self.failed + other.failed, self.among + other.among)
 
+    def minus(self, other: "RequestTally") -> "RequestTally":
+        return RequestTally(self.failed - other.failed, self.among - other.among)
+
 
 @lru_cache(maxsize=4096)
 def exceeds_background(tally: RequestTally) -> bool:

@@ -136,10 +136,10 @@ class EndpointLogs:
         ]
 
     def passed_mono(self, key: EndpointKey) -> float:
-        return max((one.passed_mono for one in self._of(key)), default=-inf)
+        return max([one.passed_mono for one in self._of(key)] or [-inf])
 
     def revived_mono(self, key: EndpointKey) -> float:
-        return max((one.revived_mono for one in self._of(key)), default=-inf)
+        return max([one.revived_mono for one in self._of(key)] or [-inf])
 
     def latest_failures(self, key: EndpointKey, since_mono: float) -> tuple[Evidence, ...]:
         found = (one.failure for log in self._of(key) for one in log.vantages.values())
@@ -147,4 +147,4 @@ class EndpointLogs:
 
 
 def _hash_of(key: EndpointKey, hashes: Mapping[tuple[str, str, str], str]) -> str | None:
-    return hashes.get((*key, Signal.DATA_PLANE.value))
+    return hashes.get((*key, Signal.DATA_PLANE))

@@ -1,7 +1,10 @@
 """The recent requests to one endpoint, and the rule that finds it dead: a quorum fails without a break, and nobody passes."""
 
+from bisect import bisect_left
 from dataclasses import dataclass, field
 from math import inf
+
+from msgspec import Struct
 
 from failover.model.bursts import ROUND_S
 from failover.model.ids import VantageName
@@ -17,8 +20,7 @@ FAILURES_PER_RELAPSE, FAILURES_MAX = 3, 20
 """Where passes and failures have just alternated, a streak may be chance and must be longer."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class DeadEndpoint:
+class DeadEndpoint(Struct, frozen=True, kw_only=True):
     """`since_mono`: the first failure. `agreed_mono`: when the quorum was complete. `until_mono`: when its evidence is too old."""
 
     since_mono: float
@@ -47,8 +49,8 @@ class VantageLog:
     def add_probe(self, at_mono: float, failure: Evidence | None) -> None:
         at_mono = max(at_mono, self.probed_mono)
         if self.failed_at and self.failed_at[0] < (oldest := at_mono - REMEMBERED_S):
-            self.failed_at = tuple(at for at in self.failed_at if at >= oldest)
-            self.relapsed_at = tuple(at for at in self.relapsed_at if at >= oldest)
+            self.failed_at = self.failed_at[bisect_left(self.failed_at, oldest) :]
+            self.relapsed_at = self.relapsed_at[bisect_left(self.relapsed_at, oldest) :]
         if failure is not None:
             if self.probed_mono > max(self.failed_at[-1:], default=-inf):
                 self.relapsed_at += (at_mono,)
@@ -95,11 +97,10 @@ class EndpointLog:
 
     def is_lossy(self, since_mono: float, quorum: int) -> bool:
         """Whether passes and failures keep alternating, and a quorum has seen a failure since then."""
+        if self._relapses < LOSSY_RELAPSES:
+            return False
         failures = (one.failure for one in self.vantages.values() if one.failure)
-        return (
-            self._relapses >= LOSSY_RELAPSES
-            and sum(one.measured_mono >= since_mono for one in failures) >= quorum
-        )
+        return sum(one.measured_mono >= since_mono for one in failures) >= quorum
 
     def forget(self, vantage: VantageName) -> None:
         if self.vantages.pop(vantage, None):

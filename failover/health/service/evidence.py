@@ -1,7 +1,9 @@
 """Translates the results of each collector into `FailureEvidence`s, the one form in which readers see them."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from failover.health.service.suspension import SuspensionRule
 from failover.model.checks import CheckFinding
@@ -9,8 +11,7 @@ from failover.model.service import FailureCause, FailureEvidence, ServiceState, 
 from failover.model.verdict import IntermittentFailure, Verdict, Vote
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class PlaceEvidence:
+class PlaceEvidence(Struct, frozen=True, kw_only=True):
     """Everything that is known about one application in one cluster."""
 
     check: CheckFinding

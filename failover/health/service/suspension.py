@@ -1,7 +1,9 @@
 """Says which evidence against one cluster justifies a suspension, in the light of the application's other clusters."""
 
 from collections.abc import Collection
-from dataclasses import dataclass, replace
+from dataclasses import replace
+
+from msgspec import Struct
 
 from failover.health.endpoints.fleet import EndpointLogs
 from failover.health.endpoints.log import DeadEndpoint
@@ -16,8 +18,7 @@ FOLLOW_S = 30.0
 """After clusters have failed together, the others get this long to follow the first that recovers."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SuspensionRule:
+class SuspensionRule(Struct, frozen=True, kw_only=True):
     """`peers`: the other clusters that should serve. `alike_mono`: when the application last failed alike in all."""
 
     logs: EndpointLogs
