@@ -5,10 +5,12 @@ goes to one given cluster. A "request by name" resolves the application's DNS na
 leads. `later(x)` declares a field with the default x, which is left out of the JSON while it has that value.
 """
 
+from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import field
 from enum import StrEnum
 from functools import cached_property
+from typing import Any
 
 from failover.model.checks import Answer, Certificate
 from failover.model.codec import digest, later
@@ -38,6 +40,10 @@ class Signal(StrEnum):
     @cached_property
     def is_for_checks(self) -> bool:
         return self is Signal.BY_NAME or self is Signal.CHECK
+
+
+REPORT_FIELDS = ("observations", "by_name", "kept", "checks", "bursts", "rechecks")
+_FIELD_OF_SIGNAL = {Signal.BY_NAME: "by_name", Signal.CHECK: "checks"}
 
 
 class ProbeKind(StrEnum):
@@ -271,11 +277,23 @@ class Observation:
     def id(self) -> str:
         return f"{self.vantage}/{self.boot_id}/{self.sequence}"
 
-    def older_by(self, seconds: float) -> "Observation":
+    @property
+    def report_field(self) -> str:
+        """The field of a `VantageReport` that carries it."""
+        if self.kept:
+            return "kept"
+        if self.burst or self.recheck:
+            return "bursts" if self.burst else "rechecks"
+        return _FIELD_OF_SIGNAL.get(self.signal, "observations")
+
+    def ages_after(self, seconds: float) -> tuple[float, float]:
+        """`age_s` and `started_age_s`, so much later."""
         age = max(0.0, seconds)
-        return replace(
-            self, age_s=round(self.age_s + age, 4), started_age_s=round(self.started_age_s + age, 4)
-        )
+        return round(self.age_s + age, 4), round(self.started_age_s + age, 4)
+
+    def older_by(self, seconds: float) -> "Observation":
+        age_s, started_age_s = self.ages_after(seconds)
+        return replace(self, age_s=age_s, started_age_s=started_age_s)
 
 
 @value_type
@@ -318,26 +336,8 @@ class VantageReport:
 
     def with_observations(self, observations: Sequence[Observation]) -> "VantageReport":
         """Return the report with these observations, each in the field for its kind."""
-        probes, checks, rechecks, bursts, by_name, kept = [], [], [], [], [], []
+        found = defaultdict(list)
         for one in observations:
-            if not one.signal.is_for_checks:
-                probes.append(one)
-            elif one.signal is Signal.CHECK and not (one.burst or one.recheck):
-                checks.append(one)
-            elif one.signal is Signal.BY_NAME and not one.kept:
-                by_name.append(one)
-            if one.recheck:
-                rechecks.append(one)
-            if one.burst:
-                bursts.append(one)
-            if one.kept:
-                kept.append(one)
-        return replace(
-            self,
-            observations=tuple(probes),
-            checks=tuple(checks),
-            rechecks=tuple(rechecks),
-            bursts=tuple(bursts),
-            by_name=tuple(by_name),
-            kept=tuple(kept),
-        )
+            found[one.report_field].append(one)
+        fields: dict[str, Any] = {name: tuple(found.get(name, ())) for name in REPORT_FIELDS}
+        return replace(self, **fields)

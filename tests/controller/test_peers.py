@@ -1,6 +1,6 @@
 """The controllers that the status lists."""
 
-from failover.controller.leading.peers import Note, _drop_observations
+from failover.controller.leading.notes import Note
 from failover.lab.virtual import run_virtual
 from failover.model.ids import VantageName
 from failover.model.observation import VantageReport
@@ -22,13 +22,3 @@ def test_the_note_of_a_controller_that_has_left_the_policy_is_not_listed() -> No
         await fleet.stop()
 
     run_virtual(story())
-
-
-def test_an_observation_that_notes_repeat_is_decoded_once() -> None:
-    def note(*sequences: int) -> dict:
-        return {"report": {"checks": [{"boot_id": "b", "sequence": one} for one in sequences]}}
-
-    taken, later = _drop_observations(note(1, 2), frozenset()), note(2, 3)
-    assert _drop_observations(later, taken) == {"b/2", "b/3"}
-    assert later == note(3)
-    assert _drop_observations({"report": {"checks": "damaged"}}, taken) == frozenset()

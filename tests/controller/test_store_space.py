@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from failover.controller.decisions.policy_commands import PolicyCommands
-from failover.controller.leading.peers import Note
+from failover.controller.leading.notes import Note
 from failover.controller.policies.stored_policy import StoredPolicySource
 from failover.controller.state.caller import Caller
 from failover.lab.virtual import run_virtual

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from failover.controller.leading.peers import Note
+from failover.controller.leading.notes import Note
 from failover.execution.runs.outcome import outcome_of
 from failover.lab.virtual import run_virtual
 from failover.model.codec import canonical_json

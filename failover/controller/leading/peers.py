@@ -4,26 +4,24 @@ Each controller regularly writes a `Note` to etcd. The note shows that the contr
 it cannot use (`lacks`), and how its own vantage votes.
 """
 
-import json
-from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from failover.controller.leading.fitness import Fitness
+from failover.controller.leading.notes import Note, NoteWriter, ObservationIds, read_note
 from failover.controller.state.context import Context
 from failover.controller.state.observation_queue import Inbox
 from failover.model.backups import BackupState
 from failover.model.bursts import BurstOrder
-from failover.model.codec import canonical_json, from_newer, later, to_plain
+from failover.model.codec import to_plain
 from failover.model.errors import StoreError
-from failover.model.fitness import PROOF, LiveControllerState, UnusableTarget, UsedTarget, zone_gaps
+from failover.model.fitness import PROOF, LiveControllerState, UnusableTarget, UsedTarget
 from failover.model.observation import Observation, VantageReport
 from failover.model.ports import ReplicatedStore
-from failover.model.store_space import Space
 from failover.status.controller_rows import ControllerRow
 
-VOTES_KEPT_S, ALIVE_S = 3.0, 5.0
+ALIVE_S = 5.0
 HANDOVER_AFTER_S = 20.0
 """How long the same standby controller must reach targets that the leader cannot, before the leader hands over."""
 UNUSABLE_AFTER_S, UNCHECKED_S = 10.0, 60.0
@@ -36,69 +34,6 @@ NO_PROOF = UnusableTarget(
     plain=False,
 )
 TURNS_KEPT = 100
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Note:
-    """One controller's status message to the others.
-
-    `holder` names the controller, and `acting` says whether it leads. `turn` is the note's sequence number, and `heard` the
-    latest turn read from each other controller. `vantages` counts the vantages with a token that report to this controller, and
-    `clusters` those that it can read. `unfit` says why it cannot lead. `reads_kept` means that its version can read a drill's
-    results for long-lived connections.
-
-    `lacks` lists what it cannot use, `checked` says whether it has tried everything, and `zones` lists the zones with an
-    up-to-date check. An older version of `failover` omits these three, so its note proves nothing.
-    """
-
-    holder: str
-    turn: int
-    heard: tuple[tuple[str, int], ...]
-    acting: bool
-    vantages: int
-    clusters: int
-    unfit: str = ""
-    report: VantageReport | None = None
-    lacks: tuple[UnusableTarget, ...] = ()
-    checked: bool = False
-    zones: tuple[str, ...] = ()
-    reads_kept: bool = False
-    reads_suspensions: bool = False
-    reads_advice: bool = False
-    reads_standby_drills: bool = False
-    volume: Space | None = None
-    backups: BackupState | None = None
-    bursts: BurstOrder | None = later(None)
-    sealed_until: int | None = None
-    """The last journal entry that the controller has archived in verified local segments.
-
-    None from an older version of `failover`, which needs the whole journal in etcd.
-    """
-
-    @property
-    def vantage(self) -> str:
-        return self.report.vantage if self.report else ""
-
-    def advantage_over(self, other: "Note") -> str:
-        """Returns why this controller should lead instead of the other, or "".
-
-        Reaching vantages and clusters counts first, then usable zones. The ranking has no cycle, so controllers with different
-        problems do not pass the lease back and forth.
-        """
-        managed, theirs = (
-            {name for name in ("vantages", "clusters") if getattr(one, name)} for one in (self, other)
-        )
-        if self.unfit or not managed >= theirs:
-            return ""
-        if managed > theirs:
-            return "the other controller reaches vantages or clusters, and this controller does not"
-        own_gaps, gaps = zone_gaps(self.lacks), zone_gaps(other.lacks)
-        gained = {zone for zone, _ in gaps - own_gaps}
-        if own_gaps < gaps and gained <= set(self.zones):
-            return (
-                f"the other controller can use zone {', '.join(sorted(gained))}, and this controller cannot"
-            )
-        return ""
 
 
 class Peers:
@@ -122,20 +57,18 @@ class Peers:
         self.unfit = ""
         self.own_report: VantageReport | None = None
         self.bursts: BurstOrder | None = None
-        self._votes: deque[tuple[float, Observation]] = deque()
+        self._writer = NoteWriter()
         self._turn = 0
         self._written_at: dict[int, float] = {}
         self._notes: dict[str, Note] = {}
-        self._taken: dict[str, frozenset[str]] = {}
-        """The ids of the probe results in each controller's last accepted note. Notes repeat a result for `VOTES_KEPT_S`."""
+        self._taken: dict[str, ObservationIds] = {}
+        """The ids of the probe results in each controller's last accepted note."""
         self._alive_at: dict[str, float] = {}
         self._better_since: dict[str, float] = {}
         self._lacking_since: dict[tuple[str, UsedTarget], float] = {}
 
     def keep_vote(self, observation: Observation, ended_mono: float) -> None:
-        self._votes.append((ended_mono, observation))
-        while ended_mono - self._votes[0][0] > VOTES_KEPT_S:
-            self._votes.popleft()
+        self._writer.keep(observation, ended_mono)
 
     async def run(self, replica: ReplicatedStore, name: str) -> None:
         """Exchanges notes until cancelled. `name`: the key of this controller's note, which stays the same after a restart."""
@@ -145,25 +78,18 @@ class Peers:
             self._written_at[self._turn] = clock.now().mono
             self._written_at.pop(self._turn - TURNS_KEPT, None)
             with suppress(StoreError):
-                for other, text in (
-                    await replica.exchange(name, canonical_json(self._own_note(votes=True)))
-                ).items():
+                own = self._writer.text_of(self._own_note(), clock.now().mono)
+                for other, text in (await replica.exchange(name, own)).items():
                     with suppress(ValueError):
-                        data = json.loads(text)
-                        carried = _drop_observations(data, self._taken.get(other, frozenset()))
-                        if self._read(other, from_newer(Note, data)):
+                        note, carried = read_note(text, self._taken.get(other, frozenset()))
+                        if self._read(other, note):
                             self._taken[other] = carried
             self._compare()
             await clock.sleep(self._every_s)
 
-    def _own_note(self, *, votes: bool = False) -> Note:
+    def _own_note(self) -> Note:
         context, report = self._context, self.own_report
         now, fleet = context.now(), context.policy.fleet
-        if report is not None and votes:
-            found = tuple(one.older_by(now.mono - ended) for ended, one in self._votes)
-            report = replace(
-                report, boot_id=context.ports.identity.holder, sequence=self._turn
-            ).with_observations(found)
         heard = [
             self._inbox.seen.get(one.name, float("-inf")) for one in fleet.vantages if not one.controller
         ]
@@ -334,19 +260,6 @@ class Peers:
                 )
             )
         return sorted(found, key=lambda row: (row["vantage"], row["holder"]))
-
-
-def _drop_observations(note: object, known: frozenset[str]) -> frozenset[str]:
-    """Removes the `known` observations from a note's JSON data, because decoding is costly. Returns the ids of all that it had."""
-    report, found = note.get("report") if isinstance(note, dict) else None, set[str]()
-    if not isinstance(report, dict):
-        return frozenset()
-    for field in ("observations", "by_name", "kept", "checks", "bursts", "rechecks"):
-        if isinstance(rows := report.get(field), list) and all(isinstance(one, dict) for one in rows):
-            ids = [f"{one.get('boot_id')}/{one.get('sequence')}" for one in rows]
-            report[field] = [row for row, one in zip(rows, ids, strict=True) if one not in known]
-            found.update(ids)
-    return frozenset(found)
 
 
 def _reported_problems(note: Note) -> tuple[UnusableTarget, ...]:
