@@ -10,7 +10,6 @@ import asyncio
 import random
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable
-from dataclasses import replace
 from functools import partial
 from http import HTTPStatus
 
@@ -28,6 +27,7 @@ from failover.model.observation import (
 from failover.model.ports import Clock, Prober
 from failover.model.rechecks import OVERDUE_S
 from failover.model.text import one_line
+from failover.model.values import replace
 from failover.probes.bursts import BurstSender
 from failover.probes.classify import DETAIL_MAX
 from failover.probes.kept_client import ADDRESSES_TRIED, Dialer, KeptClient

@@ -6,7 +6,6 @@ outlier or a suspended address. If such an application fails partly in its only 
 
 from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass
 from math import inf
 
 from failover.controller.state.context import Context
@@ -16,6 +15,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Application, Mode
 from failover.model.service import FailureCause, ServiceHealth, ServiceReader, ServiceState, Strength
 from failover.model.suspensions import AddressReason, Suspension, why_not_adaptive
+from failover.model.values import value_type
 from failover.planner.clients.latest_probes import LatestProbes
 
 SCAN_S = 0.2
@@ -25,7 +25,7 @@ SCAN_S_PER_APPLICATION = 0.002
 PlaceValues = Mapping[ClusterName, ServiceHealth]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class ReplicaCall:
     """An application needs its whole demand outside the `sources`."""
 

@@ -1,7 +1,6 @@
 """The note that each controller writes for the others, and its JSON. A note repeats each probe result for `VOTES_KEPT_S`."""
 
 from collections import deque
-from dataclasses import dataclass, replace
 from typing import Any
 
 import msgspec
@@ -12,12 +11,13 @@ from failover.model.codec import later, to_plain
 from failover.model.fitness import UnusableTarget, zone_gaps
 from failover.model.observation import REPORT_FIELDS, Observation, VantageReport
 from failover.model.store_space import Space
+from failover.model.values import replace, value_type
 
 VOTES_KEPT_S = 3.0
 ObservationIds = frozenset[tuple[str, int]]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Note:
     """One controller's status message to the others.
 

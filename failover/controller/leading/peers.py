@@ -6,7 +6,6 @@ it cannot use (`lacks`), and how its own vantage votes.
 
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import replace
 
 from failover.controller.leading.fitness import Fitness
 from failover.controller.leading.notes import Note, NoteWriter, ObservationIds, read_note
@@ -19,6 +18,7 @@ from failover.model.errors import StoreError
 from failover.model.fitness import PROOF, LiveControllerState, UnusableTarget, UsedTarget
 from failover.model.observation import Observation, VantageReport
 from failover.model.ports import ReplicatedStore
+from failover.model.values import replace
 from failover.status.controller_rows import ControllerRow
 
 ALIVE_S = 5.0

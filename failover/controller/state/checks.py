@@ -5,7 +5,6 @@ An application's `duty` is its `CheckScope`: the clusters that should serve it n
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import replace
 from itertools import islice
 
 from failover.health.checks.application import NOT_READ_YET, ApplicationChecks
@@ -19,6 +18,7 @@ from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeResult
 from failover.model.policy import Policy
 from failover.model.service import ApplicationPlace
+from failover.model.values import replace
 
 Places = Mapping[tuple[ApplicationName, ClusterName], str]
 

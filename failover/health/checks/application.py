@@ -5,7 +5,6 @@ are the same request in the other clusters that should serve the application and
 """
 
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import replace
 from math import inf
 from typing import NamedTuple
 
@@ -22,6 +21,7 @@ from failover.model.checks import Certificate, CheckFinding, CheckScope, Finding
 from failover.model.ids import ClusterName
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeResult, Signal
 from failover.model.service import FailureCause, ServiceState
+from failover.model.values import replace
 
 NOT_READ_YET = CheckScope(unchecked="the application's workloads have not been read yet")
 NO_CHECK = "no health check for the application can be inferred from the cluster's probe and endpoint"

@@ -4,12 +4,11 @@ from bisect import bisect_left
 from dataclasses import dataclass, field
 from math import inf
 
-from msgspec import Struct
-
 from failover.model.bursts import ROUND_S
 from failover.model.ids import VantageName
 from failover.model.observation import Observation, Signal
 from failover.model.timing import Timing
+from failover.model.values import value_type
 from failover.model.verdict import Evidence
 
 REMEMBERED_S = 600.0
@@ -20,7 +19,8 @@ FAILURES_PER_RELAPSE, FAILURES_MAX = 3, 20
 """Where passes and failures have just alternated, a streak may be chance and must be longer."""
 
 
-class DeadEndpoint(Struct, frozen=True, kw_only=True):
+@value_type
+class DeadEndpoint:
     """`since_mono`: the first failure. `agreed_mono`: when the quorum was complete. `until_mono`: when its evidence is too old."""
 
     since_mono: float

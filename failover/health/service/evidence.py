@@ -1,17 +1,16 @@
 """Translates the results of each collector into `FailureEvidence`s, the one form in which readers see them."""
 
 from collections.abc import Iterator
-from dataclasses import replace
-
-from msgspec import Struct
 
 from failover.health.service.suspension import SuspensionRule
 from failover.model.checks import CheckFinding
 from failover.model.service import FailureCause, FailureEvidence, ServiceState, Strength
+from failover.model.values import replace, value_type
 from failover.model.verdict import IntermittentFailure, Verdict, Vote
 
 
-class PlaceEvidence(Struct, frozen=True, kw_only=True):
+@value_type
+class PlaceEvidence:
     """Everything that is known about one application in one cluster."""
 
     check: CheckFinding

@@ -1,9 +1,6 @@
 """Says which evidence against one cluster justifies a suspension, in the light of the application's other clusters."""
 
 from collections.abc import Collection
-from dataclasses import replace
-
-from msgspec import Struct
 
 from failover.health.endpoints.fleet import EndpointLogs
 from failover.health.endpoints.log import DeadEndpoint
@@ -11,6 +8,7 @@ from failover.model.checks import CheckFinding
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.service import FailureCause, FailureEvidence, Strength
 from failover.model.timing import Timing
+from failover.model.values import replace, value_type
 
 SPREAD_S = 2.0
 """A fault may reach all clusters within this time, so an earlier pass elsewhere proves nothing."""
@@ -18,7 +16,8 @@ FOLLOW_S = 30.0
 """After clusters have failed together, the others get this long to follow the first that recovers."""
 
 
-class SuspensionRule(Struct, frozen=True, kw_only=True):
+@value_type
+class SuspensionRule:
     """`peers`: the other clusters that should serve. `alike_mono`: when the application last failed alike in all."""
 
     logs: EndpointLogs
