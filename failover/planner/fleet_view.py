@@ -5,7 +5,7 @@ that the plan leaves or, in a failback, returns to. An inventory is the last rea
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import cached_property, lru_cache
 from typing import Any, TypeVar, cast
@@ -22,6 +22,7 @@ from failover.model.policy import Application, ClusterEntry, OnShortage, Policy,
 from failover.model.reasons import Refusal
 from failover.model.records import RecordSet, RecordType, ZoneState
 from failover.model.snapshot import Displacement, Snapshot
+from failover.model.values import replace
 from failover.model.verdict import SignalState, Verdict, VerdictKind
 from failover.model.zones import DNSName
 from failover.planner.clients.latest_probes import LatestProbes

@@ -8,20 +8,20 @@ one line. This one says that failover set the weight of the record `north` from 
 
 import math
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from typing import TypeAlias
 from urllib.parse import quote, unquote
 
 from failover.model.dns_names import baseline_txt_name
 from failover.model.members import BaselineWeight, Weight
 from failover.model.records import RecordSet
+from failover.model.values import value_type
 
 BASELINE_TTL_S = 60
 NO_CHECK = "none"
 STRING_MAX = 255
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SavedBaseline:
     """One line of the TXT record: a weight or health check id as the routing record's owner wrote it (`resting`), and as failover
     set it (`set_to`).

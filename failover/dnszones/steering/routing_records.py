@@ -4,17 +4,17 @@ A routing record is one of several weighted, latency or failover records of a DN
 `west`. failover turns a record off by setting its weight to 0, or by attaching a health check that always fails.
 """
 
-from dataclasses import dataclass
 from ipaddress import ip_address
 
 from failover.model.dns_names import absolute_name
 from failover.model.members import Routing, Weight
+from failover.model.values import value_type
 
 ALIAS_TTL_S = 60
 """An alias has no TTL of its own, so a load balancer's TTL is assumed."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class RoutingRecord:
     """One A, AAAA or CNAME record of a DNS name, as the provider has it now.
 
@@ -42,7 +42,7 @@ class RoutingRecord:
         return (self.record_type, self.identifier)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class HealthCheckIds:
     """The ids of an account's health checks.
 

@@ -6,7 +6,7 @@ the baseline that the owner set, and `memory` is the TXT record that saves this 
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from typing import NamedTuple
 
 from failover.dnszones.steering.baseline_txt import (
@@ -20,9 +20,10 @@ from failover.model.members import BaselineWeight, Member, MemberRecord, Routing
 from failover.model.policy import Policy
 from failover.model.records import RecordSet, RecordType
 from failover.model.text import join_abbreviated
+from failover.model.values import replace, value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Steering:
     """The policy's settings for a steered DNS name.
 

@@ -6,15 +6,15 @@ record (`memory`).
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
 
 from failover.dnszones.steering.baseline_txt import Memory, SavedBaseline, line_of
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.model.members import MemberRecord, Routing, Weight
 from failover.model.records import RecordSet
+from failover.model.values import replace, value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SteeredRecords:
     """The desired records of a steered DNS name after a change.
 

@@ -294,9 +294,9 @@ class TrueState(PolicyState):
     def ready(self, cluster: str, ref: Any) -> int:
         """Ready replicas of a workload in a cluster; 0 if the cluster is down."""
         target = self.clusters[ClusterName(cluster)]
-        if self.is_dead(cluster) or ref not in target.workloads:
+        if self.dead.has(cluster) or (workload := target.workloads.get(ref)) is None:
             return 0
-        return target.settle(ref).ready
+        return (target.settle(ref) if workload.starting or workload.stopping else workload).ready
 
     def refresh_serving(self) -> None:
         """Record outages that began or ended, and announce those of whole clusters."""
@@ -375,7 +375,8 @@ class TrueState(PolicyState):
             return 1.0
         load = self.requests.load[application].get(cluster)
         ready = self.ready(cluster, MAIN_WORKLOADS[application])
-        return min(1.0, round(self.behaviour.headroom * ready / load, 9)) if load else float(ready > 0)
+        share = self.behaviour.headroom * ready / load if load else float(ready > 0)
+        return round(share, 9) if share < 1.0 else 1.0
 
     def _arriving_share(self, cluster: str) -> float:
         network = self.requests.spared(self.region_of(cluster), "", RequestFault.NETWORK)

@@ -8,7 +8,6 @@ The result is independent of any plan. The planner, `status` and a run's check b
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
 from fractions import Fraction
 from math import ceil
 
@@ -16,6 +15,7 @@ from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, Workload
 from failover.model.ratios import product, quotient, sum_of
+from failover.model.values import replace, value_type
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.records.clients import Clients, Shares
@@ -23,7 +23,7 @@ from failover.planner.records.clients import Clients, Shares
 Ready = Mapping[ClusterName, int]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Need:
     """The demand and the baseline replicas of one workload.
 
@@ -39,7 +39,7 @@ class Need:
     """Clusters whose clients and replicas both move to the others. Their replicas stay part of the demand."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Service:
     """How well one workload serves its clients (not a Kubernetes Service).
 

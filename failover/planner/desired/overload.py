@@ -6,13 +6,13 @@ proved to be enough. If they ran 6 and 6 before, the second one is overloaded.
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from fractions import Fraction
 from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, WorkloadRef
 from failover.model.ratios import product, quotient, sum_of
+from failover.model.values import value_type
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import Ready, service
@@ -23,7 +23,7 @@ from failover.planner.records.clients import Shares
 from failover.planner.target.target import Target, Targets
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Load:
     """The clusters where one workload is overloaded, and its `usual` replicas by cluster, to remember for the next comparison."""
 

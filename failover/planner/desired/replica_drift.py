@@ -6,13 +6,13 @@ and an undersized one has too small a baseline.
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
 from failover.model.ratios import product
 from failover.model.text import counted, join_abbreviated
+from failover.model.values import value_type
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
@@ -28,7 +28,7 @@ from failover.planner.together.partially_running import describe_partial_cluster
 NOT_STARTED = "workload-not-started"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class OverloadedCluster:
     """A cluster with too few ready replicas of a workload for its clients. `stuck`: replicas there cannot start."""
 

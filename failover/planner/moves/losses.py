@@ -6,7 +6,7 @@ which the placement is computed. `targets` maps each cluster to the reason why i
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
@@ -15,6 +15,7 @@ from failover.model.policy import Application, OnShortage, PlacementRule, Traffi
 from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.resources import Resources
 from failover.model.suspensions import why_not_adaptive
+from failover.model.values import replace, value_type
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.lone_workloads import lone_workloads
@@ -37,7 +38,7 @@ GROUPS = 10
 """The number of placement groups that a policy may have. Less healthy and standby clusters come after all groups of the others."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class Loss:
     """Replicas of one workload that are lost with the sources.
 
@@ -51,7 +52,7 @@ class Loss:
     unknown: bool
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class PlacementRequest:
     """One workload whose lost replicas must be placed. Variables of this type are often named `case`.
 

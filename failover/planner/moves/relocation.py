@@ -9,7 +9,6 @@ each cluster to the reason why it may take no replicas, or to None.
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import replace
 
 from failover.model.ids import ClusterName
 from failover.model.owned_names import no_dns_warning
@@ -18,6 +17,7 @@ from failover.model.policy import Application, OnShortage, WorkloadRef, Writers
 from failover.model.reasons import KEEPS_WRITER, STARTS_EMPTY, Refusal
 from failover.model.steps import ScaleStep, Step
 from failover.model.text import counted
+from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import with_floor_for_partial_outage
 from failover.planner.clients.service import need_during_drain, service

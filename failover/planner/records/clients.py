@@ -7,7 +7,7 @@ from its zone, and `held.resting` remembers the baseline weights of the values t
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property
 
@@ -18,6 +18,7 @@ from failover.model.members import Routing, Weight
 from failover.model.policy import Application
 from failover.model.ratios import Exact, quotient, sum_of
 from failover.model.records import RecordChange, RecordSet, RecordType
+from failover.model.values import replace
 from failover.model.zones import DNSName, Publish
 
 Shares = dict[ClusterName, Fraction]

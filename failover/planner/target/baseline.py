@@ -7,7 +7,6 @@ from those records, and divides the total again if the placement has changed.
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
 
 from msgspec import structs
 
@@ -17,6 +16,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import Application, Strategy, Workload, WorkloadRef
 from failover.model.replica_owner import is_set_by_failover
 from failover.model.resources import replicas_that_fit, total
+from failover.model.values import replace, value_type
 from failover.planner.databases.beside import STANDBY_GROUPS
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer, replica_requests
@@ -30,7 +30,7 @@ from failover.planner.together.groups import Group, groups_of, runs_in_each
 Baseline = dict[ClusterName, int]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class WorkloadReplicas:
     """Holds a workload's baseline and current replicas, by cluster. `derived` means that the baseline was computed from a total,
     not observed.

@@ -7,7 +7,7 @@ For example, after failover scales `west` from 4 to 6, the baseline is 4. If a p
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from datetime import datetime
 
 from msgspec import Struct, structs
@@ -26,9 +26,10 @@ from failover.model.inventory import Autoscaler, ClusterInventory, WorkloadState
 from failover.model.policy import Application, Workload
 from failover.model.replica_owner import Owner, SeenNumber, is_set_by_failover, owner_of
 from failover.model.time import Now
+from failover.model.values import replace, value_type
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class MovesAwaitingFailback:
     """The moves that await failback. `away`: clusters that an application has left, where its replicas are duplicates (I27)."""
 

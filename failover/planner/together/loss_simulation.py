@@ -7,9 +7,9 @@ might need another cluster, or if new nodes in a preferred cluster take priority
 """
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
 
 from failover.model.ids import ClusterName
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, PlacementRequest, demand_key, placement_requests
 from failover.planner.placement.adapter import kept_replicas, problem_of
@@ -21,7 +21,7 @@ from failover.planner.together.groups import Group, groups_of
 from failover.planner.together.placing import place_together
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value_type
 class SimulatedLoss:
     """Holds the result of one simulated loss.
 
