@@ -25,9 +25,11 @@ def update_dead_addresses(
     state: HealthState, policy: Policy, received: Iterable[Received], now: Now
 ) -> HealthState:
     """Judges the addresses that are dead, and those that have just failed."""
+    if not (failed := list(_just_failed(received))) and not state.dead_addresses:
+        return state
     known = {(one.subject, one.address): one for one in state.dead_addresses}
     dead = []
-    for subject, address in dict.fromkeys((*known, *_just_failed(received))):
+    for subject, address in dict.fromkeys((*known, *failed)):
         if state.layout is None or (*subject.key, Signal.DATA_PLANE.value) not in state.layout.definitions:
             continue
         votes = list(_votes(state, policy, subject, address, now))
@@ -46,7 +48,7 @@ def _just_failed(received: Iterable[Received]) -> Iterator[tuple[Subject, str]]:
         one = item.observation
         for address in one.failed_addresses:
             yield one.subject, address
-        if one.outcome is not Outcome.OK and (address := address_of(one.subject)):
+        if not one.outcome.is_success and (address := address_of(one.subject)):
             yield one.subject, address
 
 

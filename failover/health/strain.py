@@ -4,7 +4,8 @@ This is far weaker evidence than a failing check. It only stops a shift of clien
 """
 
 from collections import deque
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from failover.model.observation import Observation, Outcome
 
@@ -16,7 +17,7 @@ LEARNING_RATE = 0.02
 FAILED_MIN, FAILED_SHARE, SLOW_SHARE = 3, 0.05, 0.5
 
 
-class _TimedAnswer(NamedTuple):
+class _TimedAnswer(Struct, frozen=True, gc=False):
     at_mono: float
     vantage: str
     requests: int

@@ -43,6 +43,7 @@ def test_the_finding_of_a_failing_check_follows_each_sample_and_the_time() -> No
         reason = FailureReason(f"HTTP {500 + at}")
         series.add(CheckSample(at, f"vantage-{at % 2}", False), reason, vantages=2, fresh_s=30.0)
         found = series.finding(at, 30.0)
+        assert series.failures_by_vantage(at + 60) == {f"vantage-{at % 2}": True}
     assert found.sentence.startswith("HTTP 511 (12 of 12 requests failed")
     assert found.recent
     assert not series.finding(25.0, 30.0).recent

@@ -23,6 +23,8 @@ class ScopeFinder:
 
     def __init__(self, context: Context) -> None:
         self._context = context
+        self._records: tuple[object, ...] = ()
+        self._published: dict[ApplicationName, frozenset[ClusterName]] = {}
         self._inputs: tuple[object, ...] = ()
         self._scopes: dict[ApplicationName, CheckScope] = {}
 
@@ -32,14 +34,18 @@ class ScopeFinder:
         # A cluster whose first replicas are starting is not expected to answer yet.
         starting = {one.name for one in policy.applications if stops_or_starts(context, one)}
         workloads = {name: one.workloads for name, one in observed.inventories.items()}
-        inputs = (history, policy, knative, starting, dict(observed.zones), workloads)
+        if (records := (history, dict(observed.zones))) != self._records:
+            self._records, self._published = (
+                records,
+                published_clusters(policy, history.written, observed.zones),
+            )
+        inputs = (history, policy, knative, starting, self._published, workloads)
         if inputs != self._inputs:
-            published = published_clusters(policy, history.written, observed.zones)
             self._scopes = {
                 one.name: _check_scope(
                     context,
                     one,
-                    () if one.name in starting else published[one.name],
+                    () if one.name in starting else self._published[one.name],
                     knative=one.name in knative,
                 )
                 for one in policy.applications

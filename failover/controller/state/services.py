@@ -182,6 +182,7 @@ class Services:
         if not (clusters := dict.fromkeys((*clusters, *through_dns))):
             return {}
         adaptive, flapping = name in self._adaptive(), checks.logs.flapping.get(name, {})
+        now = self._from.now().mono
         alike_mono = max(self._alike_mono.get(name, -inf), self._relieved_mono(name)) if adaptive else -inf
         return {
             cluster: PlaceEvidence(
@@ -199,8 +200,8 @@ class Services:
                 empty=(name, cluster) in self._empty,
                 shortage=self._shortages.get((name, cluster)),
                 flapping=judgement.intermittent_at(cluster) or flapping.get(cluster),
-                rule=self._rule(name, cluster, alike_mono) if adaptive else None,
-                passing_since_mono=self._passing_since(name, cluster) if adaptive else None,
+                rule=self._rule(name, cluster, alike_mono, now) if adaptive else None,
+                passing_since_mono=self._passing_since(name, cluster, now) if adaptive else None,
             )
             for cluster in clusters
         }
@@ -211,7 +212,9 @@ class Services:
             self._adaptive_in = (policy, frozenset(names))
         return self._adaptive_in[1]
 
-    def _rule(self, name: ApplicationName, cluster: ClusterName, alike_mono: float) -> SuspensionRule:
+    def _rule(
+        self, name: ApplicationName, cluster: ClusterName, alike_mono: float, now: float
+    ) -> SuspensionRule:
         return SuspensionRule(
             logs=self._from.checks.logs,
             application=name,
@@ -220,7 +223,7 @@ class Services:
             alike_mono=alike_mono,
             lossy=self._from.checks.lossy.get(cluster),
             timing=self._from.policy.fleet.timing,
-            now=self._from.now().mono,
+            now=now,
         )
 
     def _relieved_mono(self, name: ApplicationName) -> float:
@@ -228,9 +231,9 @@ class Services:
         at, now = self._from.history.relieved_at.get(name), self._from.now()
         return -inf if at is None else now.mono + (at - now.wall).total_seconds()
 
-    def _passing_since(self, name: ApplicationName, cluster: ClusterName) -> float | None:
+    def _passing_since(self, name: ApplicationName, cluster: ClusterName, now: float) -> float | None:
         """The cluster must answer from outside too. Its probes stand in for the checks of an application that has none."""
-        logs, now, timing = self._from.checks.logs, self._from.now().mono, self._from.policy.fleet.timing
+        logs, timing = self._from.checks.logs, self._from.policy.fleet.timing
         since = self._from.checks.passing_since(name, cluster)
         if since is None:
             return None

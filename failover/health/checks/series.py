@@ -1,6 +1,7 @@
 """Follows one check, such as `shop.example.com` in cluster `east`, over all vantages: does it pass, or fail, and since when?"""
 
 from collections.abc import Sequence
+from operator import attrgetter
 from typing import NamedTuple
 
 from failover.health.checks.comparison import Comparison
@@ -76,6 +77,7 @@ class CheckSeries:
         "_failing",
         "_failure",
         "_known_mono",
+        "_latest",
         "_passed_mono",
         "_relapsed",
         "_samples",
@@ -101,7 +103,8 @@ class CheckSeries:
         self.comparisons: dict[ClusterName, Comparison] = {}
         self._samples: list[CheckSample] = []
         self._failing: CheckFinding | None = None
-        """The finding of a failing check, until the next sample."""
+        self._latest: dict[tuple[str, bool | None], float] | None = None
+        """These two are derived from the samples, and kept until the next one."""
 
     def add(
         self, sample: CheckSample, reason: FailureReason, *, vantages: int, fresh_s: float, down: bool = False
@@ -152,10 +155,18 @@ class CheckSeries:
 
     def failures_by_vantage(self, now_mono: float) -> dict[str, bool]:
         """Whether each vantage that has reported in the last minute has seen a failure in it."""
-        latest = [one for one in self._samples if now_mono - one.at_mono <= PAGE_AFTER_S]
-        return {one.vantage: False for one in latest} | {
-            one.vantage: True for one in latest if not one.passed
-        }
+        found: dict[str, bool] = {}
+        for (vantage, passed), at_mono in self._latest_by_vantage().items():
+            if now_mono - at_mono <= PAGE_AFTER_S:
+                found[vantage] = found.get(vantage, False) or not passed
+        return found
+
+    def _latest_by_vantage(self) -> dict[tuple[str, bool | None], float]:
+        """The times of each vantage's latest pass and latest failure."""
+        if self._latest is None:
+            in_order = sorted(self._samples, key=attrgetter("at_mono"))
+            self._latest = {(one.vantage, one.passed): one.at_mono for one in in_order}
+        return self._latest
 
     def spares(self, vantage: str) -> bool:
         """Whether several vantages have lately gone without answers, but not this one. The network loses the requests then."""
@@ -257,7 +268,8 @@ class CheckSeries:
 
     def _keep(self, sample: CheckSample) -> None:
         self._samples.append(sample)
-        self.tally, self._failing = self.tally.plus(added := sample.tally), None
+        self._failing = self._latest = None
+        self.tally = self.tally.plus(added := sample.tally)
         while len(self._samples) > SAMPLES_MAX or self.tally.among > REQUESTS_KEPT:
             self.tally = self.tally.minus(self._samples.pop(0).tally)
         for one in self.comparisons.values():
