@@ -149,9 +149,7 @@ class Commands:
 
     async def plan(self, request: api.Planning, caller: Caller) -> api.Data:
         found = await self._prepare(request, caller)
-        # Without a controller, a plan is made before the lease is taken.
-        refusals = tuple(one for one in found.refusals if not (self._alone and one.code == "lease"))
-        shown = self._plan_response(found.plan, refusals, request)
+        shown = self._plan_response(found.plan, found.refusals, request)
         if found.plan.run_kind is RunKind.DRAIN:
             self._shown_drains.append(found.plan)
         if found.not_permitted:
@@ -317,7 +315,7 @@ class Commands:
             judgement = self._context.judgement
 
         async def plan_with(overrides: tuple[str, ...]) -> PlanAndRefusals:
-            return await self._check(
+            plan, refusals = await self._check(
                 replace(wanted, overrides=overrides),
                 judgement,
                 caller.actor,
@@ -325,6 +323,9 @@ class Commands:
                 objects,
                 read_only=request.looks and not starts,
             )
+            if self._alone and not starts:  # without a controller, only the start takes the lease
+                refusals = tuple(one for one in refusals if one.code != "lease")
+            return plan, refusals
 
         def forbids(plan: Plan) -> str:
             superseded = taken_over_by(plan, self._context, replace(wanted, overrides=plan.overrides))
