@@ -21,6 +21,7 @@ from failover.kube.cluster import MERGE, KubeCluster
 from failover.kube.workloads.objects import autoscaler_path, object_path
 from failover.model.delivery import Tool
 from failover.model.policy import WorkloadRef
+from failover.model.replica_owner import Owner, SeenNumber, owner_of
 from tests.kube.places import open_with
 from tests.servers.kubernetes.controlplane import ControlPlane
 from tests.support.policies import policy
@@ -203,3 +204,23 @@ def test_the_patch_for_a_helm_release_fits_every_workload(tmp_path: Path, replic
     )
     built = subprocess.check_output(["kustomize", "build", str(tmp_path)], text=True)
     assert yaml.safe_load(built)["spec"] == deployment(None)["spec"]
+
+
+@pytest.mark.parametrize(
+    ("manager", "marks", "owner"),
+    [
+        ("fleetagent", {"meta.helm.sh/release-name": "store"}, Owner.REVERTED),
+        ("our-argo", ARGO, Owner.REVERTED),
+        ("a-script", {}, Owner.PERSON),
+        ("kubectl", ARGO, Owner.PERSON),
+        ("velero-server", ARGO, Owner.AMBIGUOUS),
+    ],
+)
+async def test_a_tool_under_another_name_reverts_a_count_and_chooses_none(
+    team: Team, manager: str, marks: dict[str, str], owner: Owner
+) -> None:
+    team.apply(manager, deployment(2, marks))
+    team.scale(4)
+    team.apply(manager, deployment(2, marks))
+    (state,) = await team.cluster.read_workloads([team.ref])
+    assert owner_of(SeenNumber.replicas_of(state), 4, baseline=2) is owner

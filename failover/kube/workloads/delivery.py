@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from failover.model.delivery import REPLICAS_IGNORED, Certainty, Delivery, Tool
+from failover.model.replica_owner import AUTOSCALERS, DELIVERY_TOOLS, FAILOVER_MANAGER, RESTORE_TOOLS
 
 ManagedFields = Mapping[str, Any]
 """One of `metadata.managedFields`."""
@@ -25,6 +26,15 @@ MANAGERS = {
     "helm-controller": Tool.FLUX_HELM,
     "helm": Tool.HELM,
 }
+KNOWN_MANAGERS = (
+    *DELIVERY_TOOLS,
+    *AUTOSCALERS,
+    *RESTORE_TOOLS,
+    FAILOVER_MANAGER,
+    "kubectl",
+    "before-first-apply",
+)
+"""These keep their names, although they may have copied a tool's marks."""
 MARKS = {
     Tool.ARGO_CD: TRACKING_ID,
     Tool.FLUX_KUSTOMIZE: "kustomize.toolkit.fluxcd.io/name",
@@ -46,6 +56,14 @@ def tool_of(item: Mapping[str, Any]) -> tuple[Tool, str] | None:
     """The delivery tool that manages this object, and its source; None if there is none."""
     found = _latest_tool(item["metadata"])
     return None if found is None else (found[1], _source(found[1], _labels_and_annotations(item["metadata"])))
+
+
+def manager_name(entry: ManagedFields) -> str:
+    """The entry's field manager. A tool under another name, as when a program embeds Helm, gets its default name."""
+    name = str(entry.get("manager", ""))
+    if name.startswith(KNOWN_MANAGERS) or (tool := _tool(entry)) is None:
+        return name
+    return next(default for default, one in MANAGERS.items() if one is tool)
 
 
 def _labels_and_annotations(metadata: Mapping[str, Any]) -> dict[str, str]:

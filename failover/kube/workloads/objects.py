@@ -9,7 +9,7 @@ from failover.kube.apply.ready_rules import readiness_of
 from failover.kube.capacity.pod_requests import template_requests
 from failover.kube.workloads import argo_rollouts as argo
 from failover.kube.workloads import scaled_objects as keda
-from failover.kube.workloads.delivery import delivery_of
+from failover.kube.workloads.delivery import delivery_of, manager_name
 from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.images import Images
 from failover.model.inventory import PROGRESS_DEADLINE_S, RESTARTED_FOR, Autoscaler, WorkloadState
@@ -225,9 +225,10 @@ def _owner(metadata: dict[str, Any]) -> str:
 
 def managers_of(metadata: dict[str, Any], field: str) -> tuple[str, ...]:
     """Field managers that have set a field of `spec`, the latest last."""
-    found = []
+    found, operated = [], _owner(metadata)  # operators copy a tool's marks to the objects that they make
     for entry in metadata.get("managedFields") or []:
         fields = (entry.get("fieldsV1") or {}).get("f:spec") or {}
         if f"f:{field}" in fields:
-            found.append((str(entry.get("time", "")), str(entry.get("manager", ""))))
+            name = str(entry.get("manager", "")) if operated else manager_name(entry)
+            found.append((str(entry.get("time", "")), name))
     return tuple(manager for _, manager in sorted(found))
