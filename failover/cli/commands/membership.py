@@ -27,6 +27,57 @@ Namespaces = Annotated[
         "a namespace it created is empty before deleting it.",
     ),
 ]
+EndpointOption = Annotated[
+    str,
+    typer.Option(
+        "--endpoint",
+        help="How clients reach the cluster: service/NAMESPACE/NAME, an address or a host name.",
+    ),
+]
+NameOption = Annotated[
+    str, typer.Option("--name", help="The cluster's name in the fleet. Default: the context's name.")
+]
+ProviderOption = Annotated[
+    str,
+    typer.Option("--provider", help="The cluster's provider. Default: read from the cluster's nodes."),
+]
+RegionOption = Annotated[
+    str, typer.Option("--region", help="The cluster's region. Default: read from the cluster's nodes.")
+]
+DatacenterOption = Annotated[
+    str,
+    typer.Option("--datacenter", help="The cluster's datacenter. Default: read from the cluster's nodes."),
+]
+ResponderOption = Annotated[
+    bool,
+    typer.Option(
+        "--responder",
+        help="Start small pods that answer probes. Use this if the cluster's endpoint "
+        "answers only while application replicas run.",
+    ),
+]
+WitnessOption = Annotated[
+    bool,
+    typer.Option(
+        "--witness",
+        help="The cluster runs a controller but no applications: the third site of a two-region fleet.",
+    ),
+]
+RebuiltOption = Annotated[
+    bool,
+    typer.Option(
+        "--rebuilt",
+        help="Take back a member that was rebuilt under its old name. Add --endpoint if its address has changed.",
+    ),
+]
+TokenForOption = Annotated[
+    str,
+    typer.Option(
+        "--token-for",
+        metavar="DURATION",
+        help="Lifetime of the token, e.g. 720h. Default: no expiry.",
+    ),
+]
 
 
 @app.command(rich_help_panel=SETUP_PANEL)
@@ -48,9 +99,7 @@ def init(
     fleet: Annotated[
         str, typer.Option("--fleet", help="Name of the fleet. Default: this machine's name.")
     ] = "",
-    region: Annotated[
-        str, typer.Option("--region", help="The cluster's region. Default: read from the cluster's nodes.")
-    ] = "",
+    region: RegionOption = "",
     namespaces: Namespaces = False,
     hold_replicas: HoldReplicas = None,
     kubeconfig: KubeconfigOption = "",
@@ -77,59 +126,15 @@ def init(
 @app.command(rich_help_panel=SETUP_PANEL)
 def join(
     context: Contexts,
-    endpoint: Annotated[
-        str,
-        typer.Option(
-            "--endpoint",
-            help="How clients reach the cluster: service/NAMESPACE/NAME, an address or a host name.",
-        ),
-    ] = "",
-    name: Annotated[
-        str, typer.Option("--name", help="The cluster's name in the fleet. Default: the context's name.")
-    ] = "",
-    provider: Annotated[
-        str,
-        typer.Option("--provider", help="The cluster's provider. Default: read from the cluster's nodes."),
-    ] = "",
-    region: Annotated[
-        str, typer.Option("--region", help="The cluster's region. Default: read from the cluster's nodes.")
-    ] = "",
-    datacenter: Annotated[
-        str,
-        typer.Option(
-            "--datacenter", help="The cluster's datacenter. Default: read from the cluster's nodes."
-        ),
-    ] = "",
-    responder: Annotated[
-        bool,
-        typer.Option(
-            "--responder",
-            help="Start small pods that answer probes. Use this if the cluster's endpoint "
-            "answers only while application replicas run.",
-        ),
-    ] = False,
-    witness: Annotated[
-        bool,
-        typer.Option(
-            "--witness",
-            help="The cluster runs a controller but no applications: the third site of a two-region fleet.",
-        ),
-    ] = False,
-    rebuilt: Annotated[
-        bool,
-        typer.Option(
-            "--rebuilt",
-            help="Take back a member that was rebuilt under its old name. Add --endpoint if its address has changed.",
-        ),
-    ] = False,
-    token_for: Annotated[
-        str,
-        typer.Option(
-            "--token-for",
-            metavar="DURATION",
-            help="Lifetime of the token, e.g. 720h. Default: no expiry.",
-        ),
-    ] = "",
+    endpoint: EndpointOption = "",
+    name: NameOption = "",
+    provider: ProviderOption = "",
+    region: RegionOption = "",
+    datacenter: DatacenterOption = "",
+    responder: ResponderOption = False,
+    witness: WitnessOption = False,
+    rebuilt: RebuiltOption = False,
+    token_for: TokenForOption = "",
     namespaces: Namespaces = False,
     hold_replicas: HoldReplicas = None,
     kubeconfig: KubeconfigOption = "",
