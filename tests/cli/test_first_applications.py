@@ -2,14 +2,18 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
+from failover.cli.directories import local_place
+from failover.cli.exit_codes import Stop
 from failover.cli.membership.application_names import ProposedName, propose_names
 from failover.cli.membership.application_workloads import IGNORED_MAX, propose_workloads, split_workloads
-from failover.cli.membership.first_policies import application_text, dns_text
+from failover.cli.membership.first_policies import application_text, dns_text, init
+from failover.cli.membership.permissions import JoinOptions
 from failover.kube.joining.routes import IngressRoute, RouteRequest
 from failover.kube.joining.shared_ingress import shared_ingress
 from failover.kube.joining.survey import SurveyedWorkload
@@ -154,3 +158,11 @@ def test_only_a_shared_ingress_is_taken_as_the_endpoint(addresses: list[str], en
     ]
     found = shared_ingress([route(one, namespace=f"team-{at}") for at, one in enumerate(addresses)], services)
     assert (found.endpoint if found else None) == endpoint
+
+
+def test_init_gives_no_two_clusters_one_address(tmp_path: Path) -> None:
+    place = local_place(tmp_path / "state", tmp_path / "policies")
+    wanted = JoinOptions(kubeconfig=str(tmp_path / "none"), endpoint="192.0.2.1")
+    with pytest.raises(Stop, match="its own address"):
+        init(place, ["east", "west"], wanted, fleet="corp", example="")
+    assert not place.policies.exists()

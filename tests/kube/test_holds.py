@@ -6,16 +6,18 @@ import os
 import shlex
 import subprocess
 import sys
+import threading
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import dataclass
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from failover.cli.install import uninstaller
-from failover.cli.install.site import Site
+from failover.cli.membership.holds import release_holds
 from failover.controller.clock import SystemClock
 from failover.kube.cluster import KubeCluster
 from failover.kube.connect import open_clusters
@@ -28,6 +30,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.reverts import would_be_reverted
 from failover.model.steps import ScaleField
 from failover.policy import load
+from failover.rendering import releases
 from tests.kube.places import change, permit
 from tests.kube.test_fence_copies import before_the_next_write
 from tests.servers.kubernetes.controlplane import ControlPlane
@@ -96,11 +99,27 @@ class Admin:
 
 
 @pytest.fixture(scope="module")
-def admin(kubectl: str, control_plane: ControlPlane, tmp_path_factory: pytest.TempPathFactory) -> Admin:
+def ingress_port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
+    handler = partial(SimpleHTTPRequestHandler, directory=str(tmp_path_factory.mktemp("site")))
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield server.server_port
+        server.shutdown()
+
+
+@pytest.fixture(scope="module")
+def admin(
+    kubectl: str, control_plane: ControlPlane, ingress_port: int, tmp_path_factory: pytest.TempPathFactory
+) -> Admin:
     made = Admin(kubectl, control_plane.kubeconfig("admin"), tmp_path_factory.mktemp("holds"))
     made.kubectl("create namespace shop")
     made.sync(deployment(2))
-    assert "cannot hold" not in made.failover("init solo --fleet corp --region north --hold-replicas")
+    made.kubectl(f"create service loadbalancer door --tcp={ingress_port}")
+    address = json.dumps({"status": {"loadBalancer": {"ingress": [{"ip": "127.0.0.1"}]}}})
+    made.kubectl(f"patch service door --subresource=status --type=merge --patch='{address}'")
+    said = made.failover("init solo --fleet corp --region north --hold-replicas --endpoint service/shop/door")
+    assert "cannot hold" not in said
+    assert "probe passes from this machine" in said
     workloads = [{"kind": "Deployment", "namespace": "shop", "name": "web"}]
     shop = thing(
         "failover/v1alpha1",
@@ -127,6 +146,11 @@ async def cluster(admin: Admin) -> AsyncIterator[KubeCluster]:
 
 async def hold(cluster: KubeCluster) -> ReplicaHolds:
     return await cluster.change_holds(permit(), "", add=HELD, remove=())
+
+
+def test_the_endpoint_that_init_was_given_outlasts_a_join(admin: Admin, ingress_port: int) -> None:
+    (entry,) = load(admin.folder / "policies").policy.fleet.clusters
+    assert (entry.ipv4, entry.data_probe.port) == (("127.0.0.1",), ingress_port)
 
 
 @pytest.mark.parametrize(("how", "count"), [(SERVER_SIDE, 3), (SERVER_SIDE, 0), ("apply", 3), ("replace", 0)])
@@ -221,15 +245,25 @@ async def test_the_runbooks_command_releases_until_join_switches_holds_on(
     assert admin.sync(deployment(1))["replicas"] == 3
 
 
-@pytest.mark.parametrize("has_a_controller", [True, False])
-async def test_uninstall_releases(admin: Admin, cluster: KubeCluster, *, has_a_controller: bool) -> None:
+@pytest.mark.usefixtures("renderers")
+@pytest.mark.parametrize("installed_in", ["solo", "another"])
+async def test_uninstall_warns_and_releases(admin: Admin, cluster: KubeCluster, installed_in: str) -> None:
+    """With the chart under another cluster's name, `solo` counts as a member without a controller."""
+    controllers = [{"name": installed_in, "host": "127.0.0.1", "port": 7443}]
+    values = {"fleet": "corp", "cluster": installed_in, "controllers": controllers, "servicesOnly": True}
+    releases.upgrade(str(admin.kubeconfig), "solo", values)
     await hold(cluster)
-    site = Site.open(str(admin.kubeconfig), "solo")
-    site.name = "solo"
-    assert uninstaller._holds_counts(site)
-    entries = load(admin.folder / "policies").policy.fleet.clusters
-    assert await asyncio.to_thread(uninstaller._release, [site] if has_a_controller else [], entries)
-    site.close()
+    assert admin.sync(deployment(1))["replicas"] == 2
+    said = admin.failover("uninstall solo --yes" + " --with-data" * (installed_in == "another"))
+    assert "solo are released. Your delivery tool then restores Git's counts" in said
+    assert not admin.kubectl("get services --namespace=failover -o name")
+    eventually(lambda: admin.sync(deployment(1))["replicas"] == 1)
+
+
+async def test_failovers_own_token_releases(admin: Admin, cluster: KubeCluster) -> None:
+    await hold(cluster)
+    (entry,) = load(admin.folder / "policies").policy.fleet.clusters
+    assert await asyncio.to_thread(release_holds, entry.name, "solo", entry.access, switch_off=False)
     eventually(lambda: admin.sync(deployment(1))["replicas"] == 1)
 
 

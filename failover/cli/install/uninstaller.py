@@ -20,7 +20,7 @@ from failover.cli.run_plan import confirm
 from failover.kube.fence import FENCE_PATH, HOLDS_KEY, text_in
 from failover.kube.holds import held_in
 from failover.model.errors import PolicyError, TargetError
-from failover.model.policy import ClusterEntry
+from failover.model.policy import ClusterEntry, Fleet
 from failover.model.text import join_abbreviated
 from failover.policy import load
 from failover.rendering import releases
@@ -58,11 +58,11 @@ def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_da
         for sentence in silent:
             render.paragraph(sentence)
         if sites:
-            fleet = _confirm(place, sites, record, with_data=with_data, yes=yes)
+            fleet = _confirm(place, sites, record, written, with_data=with_data, yes=yes)
             with locked(sites):
                 _remove(sites, with_data=with_data)
             if not _controllers_left(sites, record):
-                released = _release(sites, written.clusters if written and written.name == fleet else ())
+                released = _release(sites, _others_with_holds(sites, written, fleet))
             record = read_record(place.state, fleet)
             if with_data and not silent and record and set(record.contexts) <= set(contexts):
                 write_record(place.state, fleet, None)
@@ -74,7 +74,13 @@ def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_da
 
 
 def _confirm(
-    place: Place, sites: Sequence[Site], record: Record | None, *, with_data: bool, yes: bool
+    place: Place,
+    sites: Sequence[Site],
+    record: Record | None,
+    written: Fleet | None,
+    *,
+    with_data: bool,
+    yes: bool,
 ) -> str:
     """Show what will be removed, and ask for confirmation. Returns the fleet's name."""
     fleets = sorted({one.fleet() for one in sites} - {""}) or ["unknown"]
@@ -91,9 +97,11 @@ def _confirm(
         render.paragraph(f"Controllers stay in {', '.join(sorted(left))}.")
     else:
         render.paragraph("Nothing fails over afterwards.")
-        if holding := [one.name for one in sites if _holds_counts(one)]:
+        holding = [one.name for one in sites if _holds_counts(one)]
+        holding += [one.name for one in _others_with_holds(sites, written, fleets[0])]
+        if holding:
             render.paragraph(
-                f"The replica counts that are held in {join_abbreviated(holding)} are released. Your delivery tool "
+                f"Any replica counts that are held in {join_abbreviated(holding)} are released. Your delivery tool "
                 "then restores Git's counts, which can stop replicas that serve clients."
             )
     render.paragraph(
@@ -116,15 +124,17 @@ def _holds_counts(site: Site) -> bool:
     return bool(held_in(text_in(site.get(FENCE_PATH), HOLDS_KEY)))
 
 
-def _release(sites: Sequence[Site], clusters: Sequence[ClusterEntry]) -> bool:
-    """Release the fleet's replica holds, which no controller would end any more. Returns whether that worked everywhere."""
+def _others_with_holds(sites: Sequence[Site], written: Fleet | None, fleet: str) -> list[ClusterEntry]:
+    """The clusters that may hold counts, although nothing is uninstalled there."""
     names = {one.name for one in sites}
+    clusters = written.clusters if written and written.name == fleet else ()
+    return [one for one in clusters if one.hold_replicas and one.name not in names]
+
+
+def _release(sites: Sequence[Site], others: Sequence[ClusterEntry]) -> bool:
+    """Release the fleet's replica holds, which no controller would end any more. Returns whether that worked everywhere."""
     done = [release_holds(one.name, one.context, one.cluster.config, switch_off=False) for one in sites]
-    done += [
-        release_holds(one.name, "CONTEXT", one.access, switch_off=False)
-        for one in clusters
-        if one.hold_replicas and one.name not in names
-    ]
+    done += [release_holds(one.name, "CONTEXT", one.access, switch_off=False) for one in others]
     return all(done)
 
 

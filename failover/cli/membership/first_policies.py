@@ -117,6 +117,12 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
             exit_codes.USAGE,
             f"{folder} is not empty: to add a cluster to an existing fleet, run `failover join CONTEXT`",
         )
+    if len(contexts) > 1 and wanted.endpoint and not wanted.endpoint.startswith("service/"):
+        raise Stop(
+            exit_codes.USAGE,
+            "each cluster needs its own address: write `--endpoint service/NAMESPACE/NAME`, or omit the option "
+            "and run `failover join CONTEXT --endpoint ADDRESS` for each cluster afterwards",
+        )
     folder.mkdir(parents=True, exist_ok=True)
     name = fleet or re.sub(r"[^a-z0-9]+", "-", socket.gethostname().lower()).strip("-")[:40] or "fleet"
     (folder / "fleet.yaml").write_text(FLEET.format(name=name), encoding="utf-8")
