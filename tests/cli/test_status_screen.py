@@ -445,3 +445,9 @@ def test_a_controller_that_starts_again_tells_people_not_to_wait_for_it(
     status["leader"] |= {"epoch": epoch, "journal_head": head}
     status["warm_up"] = {"since": at(5), "cause": cause, "vantages_ready": 0, "quorum": 3}
     assert [task.commands for task in tasks(status)] == [("failover probe",)] * told
+
+
+def test_a_stale_status_does_not_claim_to_know_where_a_run_stopped() -> None:
+    status: Any = leave(run(lose(healthy_fleet()), "running"))
+    (told,) = (one for one in conditions_of(status, time.time()) if one.code == "run-stopped")
+    assert re.search(r"was last seen at \d+ of \d+ changes", told.sentence)

@@ -156,3 +156,13 @@ def test_an_application_that_fails_is_told_by_its_name() -> None:
     told = alert(world, "data-plane-down")
     assert told.subject == "shop@north-1"
     assert "(wrong-answer)" in told.sentence
+
+
+def test_an_applications_hold_down_does_not_claim_the_whole_cluster() -> None:
+    world = World(fleet_policy(applications=("shop",))).warm()
+    for outcome in (Outcome.WRONG_ANSWER, Outcome.OK) * 2:
+        world.see(outcome, cluster="north-1", application="shop", signals=(D,))
+        world.run(10)
+    told = alert(world, "held-down")
+    assert told.subject == "shop@north-1"
+    assert "so the application cannot fail back there until" in told.sentence
