@@ -55,6 +55,7 @@ from failover.controller.watches.cause import Cause
 from failover.controller.watches.drift import DRIFT_EVERY_S, DriftWatch
 from failover.controller.watches.journal_heads import JournalHeadWatch
 from failover.controller.watches.monitoring_gaps import MonitoringGapWatch
+from failover.controller.watches.new_workloads import LIST_EVERY_S, NewWorkloadWatch
 from failover.controller.watches.object_watch import ObjectWatch
 from failover.controller.watches.overwritten import OverwrittenScaleWatch
 from failover.health import Inputs, judge
@@ -129,6 +130,7 @@ class Controller:
         """Create the watches here, since they depend only on the context and no other part uses them."""
         context = self.context
         self.journal_heads, self._resolvers = JournalHeadWatch(context), ResolverWatch(context)
+        self._new_workloads = NewWorkloadWatch(context)
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = MonitoringGapWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), Outlook(context)
@@ -282,6 +284,7 @@ class Controller:
         await self.decider.stop()
         await self.runner.stop()
         await self._resolvers.stop()
+        await self._new_workloads.stop()
         await self._objects.stop()
         await self._baselines.stop()
         await self.context.leadership.give_up()
@@ -405,6 +408,8 @@ class Controller:
             self._objects.check()
         if self._due("resolvers", 1.0, now):
             self._resolvers.ask_due()
+        if self._due("new-workloads", LIST_EVERY_S, now):
+            self._new_workloads.check()
         for run in context.open_runs():
             await resume_or_abort(context, run, may_resume=partial(self._due, f"resume/{run.id}", 1.0, now))
         self.decider.consider()

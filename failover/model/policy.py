@@ -439,6 +439,8 @@ class Application:
     """It has no manifests until its team pushes them."""
     selectors: tuple[WorkloadSelector, ...] = later(())
     """`policy/selection.py` adds the workloads that these find to `workloads`."""
+    deleted: tuple[WorkloadRef, ...] = later(())
+    """Selected workloads that only a lost cluster still has, because a release has deleted or renamed them since."""
     selection_gaps: tuple[SelectionGap, ...] = later(())
 
     @property

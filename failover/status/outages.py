@@ -155,7 +155,6 @@ def _outage(status: Status, domain: str, clusters: Sequence[ClusterRow]) -> Outa
         item
         for item in status["applications"]
         if any(one["cluster"] in names and (one["last_seen"] or one["wanted"]) for one in item["clusters"])
-        or _was_evacuated(status, covered, item["name"])
     ]
     runs = [_latest_run(status, covered, item["name"]) for item in hosted]
     dead = {
@@ -189,20 +188,6 @@ def _outage(status: Status, domain: str, clusters: Sequence[ClusterRow]) -> Outa
             key=seconds_of,
             default=None,
         ),
-    )
-
-
-def _was_evacuated(status: Status, domains: set[str], application: str) -> bool:
-    """Such an application shows no replicas there once a release has renamed all its workloads."""
-    run = _latest_run(status, domains, application)
-    return (
-        run is not None
-        and run["run_kind"] == "evacuation"
-        and run["state"] in ("running", "done")
-        and any(
-            one["domain"] == run["domain"] and application in one["applications"]
-            for one in status.get("moves", ())
-        )
     )
 
 

@@ -19,6 +19,7 @@ from failover.model.observation import Outcome
 from failover.model.policy import DataProbe, Mode, PlacementRule, Workload, WorkloadRef, WorkloadSelector
 from failover.model.records import RecordSet, RecordType
 from failover.model.replicas import ReplicaMode
+from failover.model.timing import Timing
 from failover.status.condition import Severity
 from failover.status.conditions import is_healthy
 from tests.controller.test_policy_behind import NORTH, SOUTH, ask, conditions
@@ -31,7 +32,9 @@ OPT_OUT = LabelRequirement(key="unprotected", negated=True)
 Story = Callable[[FakeFleet], Awaitable[None]]
 
 
-def play(story: Story, *, active: bool = False, each: bool = False, **changes: Any) -> None:
+def play(
+    story: Story, *, active: bool = False, each: bool = False, timing: Timing = SLOW_PROBES, **changes: Any
+) -> None:
     """`web` runs 4 replicas in north. South is a standby at 0, or `active` with 4."""
     (usual,) = policy().applications
     template = Workload(
@@ -50,7 +53,7 @@ def play(story: Story, *, active: bool = False, each: bool = False, **changes: A
     )
 
     async def whole() -> None:
-        fleet = FakeFleet(policy(timing=SLOW_PROBES, applications=(shop,)), VirtualClock(), seed=1)
+        fleet = FakeFleet(policy(timing=timing, applications=(shop,)), VirtualClock(), seed=1)
         deliver(fleet, WEB, 4, 4 * active)
         values = tuple(fleet.policy.fleet.cluster(one).ipv4[0] for one in (NORTH, SOUTH)[: 1 + active])
         (zone,) = fleet.zones.values()
@@ -415,3 +418,72 @@ def test_a_survivability_result_from_before_the_failback_says_so() -> None:
         assert conditions(fleet)["promise"].sentence.startswith("As checked before the failback: shop ")
 
     play(story, survives=DomainKind.REGION)
+
+
+def test_a_new_workload_in_the_serving_standby_waits_for_no_inventory() -> None:
+    async def story(fleet: FakeFleet) -> None:
+        await lose_north(fleet)
+        assert fleet.controller is not None
+        observed, since = fleet.controller.context.observed, fleet.clock.now().mono
+        await fleet.until(lambda: observed.read_at[SOUTH] > since, seconds=40)
+        fleet.clusters[SOUTH].ready_s = 30
+        deliver(fleet, API, None, 0)
+        fleet.paths.applications["shop", SOUTH] = Outcome.SERVER_ERROR
+        await fleet.until(lambda: fleet.replicas(API)[SOUTH][0], seconds=4)
+        await fleet.until(lambda: ready(fleet, API)[1], seconds=40)
+        fleet.paths.applications.clear()
+        await settle(fleet)
+        assert not [line for line in fleet.log.lines if "rule `no-target`" in line]
+
+    timing = replace(
+        SLOW_PROBES, interval_s=2.0, confirm_s=2.0, inventory_interval_s=30, inventory_max_age_s=90
+    )
+    play(story, timing=timing, data_probe=DataProbe(path="/healthz"))
+
+
+def test_status_knows_what_the_lost_cluster_ran_after_all_workloads_were_renamed() -> None:
+    async def story(fleet: FakeFleet) -> None:
+        def north() -> list[object]:
+            assert fleet.controller is not None
+            row = fleet.controller.status()["applications"][0]["clusters"][0]
+            return [row["cluster"], row["service"], row["last_seen"]]
+
+        for name in (NORTH, SOUTH):
+            fleet.clusters[name].workloads[WEB].images = (("main", "web:1"),)
+        await fleet.clock.sleep(15)
+        await lose_north(fleet)
+        assert north() == [NORTH, "failing", 4]
+        assert "other-release" not in conditions(fleet)
+        delete_web(fleet, SOUTH)
+        fleet.clusters[SOUTH].add(WEB_2, 0).images = (("main", "web:2"),)
+        await fleet.until(lambda: ready(fleet, WEB_2)[1] == 4, seconds=45, step=1)
+        await settle(fleet)
+        assert north() == [NORTH, "failing", 4]
+        assert f"{WEB} was in {NORTH}" in conditions(fleet)["other-release"].sentence
+
+    play(story)
+
+
+def test_a_refusal_to_move_an_application_ends_with_its_outage_although_a_decision_is_under_way() -> None:
+    async def story(fleet: FakeFleet) -> None:
+        controller = fleet.controller
+        assert controller is not None
+        await lose_north(fleet)
+        fleet.paths.applications["shop", SOUTH] = Outcome.SERVER_ERROR
+        await fleet.until(lambda: controller.context.refusals.get("south/shop"), seconds=90, step=1)
+        (zone,) = controller.ports.zones.values()
+        read = zone.read
+
+        async def slowly(*asked: Any) -> Any:
+            await fleet.clock.sleep(50)
+            return await read(*asked)
+
+        zone.read = slowly  # type: ignore[method-assign,assignment]
+        await fleet.until(lambda: controller.context.deciding, seconds=5)
+        fleet.paths.applications.clear()
+        await fleet.clock.sleep(30)
+        for _ in range(160):
+            assert not controller.context.refusals.get("south/shop")
+            await fleet.clock.sleep(0.5)
+
+    play(story, data_probe=DataProbe(path="/healthz"))

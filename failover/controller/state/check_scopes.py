@@ -120,5 +120,5 @@ def _check_scope(
 
 def _workload_states(context: Context, application: Application, cluster: ClusterName) -> list[WorkloadState]:
     seen = context.observed.inventories.get(cluster)
-    found = (seen.workload(ref) for ref in application.workloads_at(cluster)) if seen else ()
+    found = map(seen.workload, (*application.workloads_at(cluster), *application.deleted)) if seen else ()
     return [one for one in found if one is not None]

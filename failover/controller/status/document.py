@@ -471,7 +471,7 @@ def _workload_states(
     seen = observed.inventories.get(name)
     if seen is None or observed.unread(name, application.workloads_at(name)):
         return None
-    found = (seen.workload(workload.ref) for workload in application.workloads)
+    found = map(seen.workload, (*(one.ref for one in application.workloads), *application.deleted))
     return [state for state in found if state is not None]
 
 

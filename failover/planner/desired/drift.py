@@ -187,7 +187,7 @@ def _desired_state(
     return DesiredState(
         stopped=is_stopped(fleet, application),
         reverted=sum(sum(reverted_replicas(fleet, one).values()) for one in running.values()),
-        other_release=str(release_left_behind(fleet, application) or ""),
+        other_release=release_left_behind(fleet, application),
         own=own,
         target=target,
         starved=(*starved, *overloaded.values()),

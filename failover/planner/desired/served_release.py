@@ -122,16 +122,19 @@ def missed_release(
     return next((one for one in found if one.workload.released is None and not _was_ahead(fleet, one)), None)
 
 
-def release_left_behind(fleet: FleetView, application: Application) -> ImageDifference | None:
-    """A difference between a cluster that awaits failback and the serving ones."""
+def release_left_behind(fleet: FleetView, application: Application) -> str:
+    """Describes a difference between a cluster that awaits failback and the serving ones; "" without one."""
     for cluster in application.clusters if fleet.snapshot.away else ():
         if (cluster, application.name) in fleet.snapshot.away and cluster in fleet.snapshot.images:
             for found in image_differences(
                 fleet, application, cluster, fleet.once(serving_clusters, application)
             ):
                 if found.workload.released is None:
-                    return found
-    return None
+                    return str(found)
+            for ref in application.deleted:
+                if (state := fleet.read_state(cluster, ref)) is not None and state.exists:
+                    return f"{ref} was in {cluster}, but has been deleted or renamed in the other clusters"
+    return ""
 
 
 def _was_ahead(fleet: FleetView, found: ImageDifference) -> bool:

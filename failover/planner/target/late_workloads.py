@@ -57,7 +57,8 @@ def during_outage(
         )
         assumed = tuple((name, count) for name, count in counts if count)
         workloads.append(replace(one, assumed=assumed) if assumed else one)
-    return replace(application, workloads=tuple(workloads))
+    dropped = tuple(deleted) if len(kept) < len(application.workloads) else ()
+    return replace(application, workloads=tuple(workloads), deleted=dropped)
 
 
 def _baseline(moves: MovesAwaitingFailback, seen: ClusterInventory, ref: WorkloadRef) -> int:
