@@ -8,8 +8,9 @@ Times are absolute (RFC 3339), never ages, so that the document of an unchanged 
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime
 from typing import Any
+
+import msgspec
 
 from failover.controller.state.context import Context
 from failover.controller.state.observed import ObservedFleet
@@ -240,7 +241,7 @@ def _cluster_row(
         "signals": _signals(verdict, now),
         "cordoned": sorted(cordon.target for cordon in people.cordons if cordon.target in domains),
         "fence": entry.fence.value if entry.fence else None,
-        "inventory_at": to_plain(now.wall_of(seen.taken_mono)) if seen else None,
+        "inventory_at": _time_text(now, seen.taken_mono) if seen else None,
         "inventory_fresh": _is_inventory_fresh(policy, observed, name, now),
         "inventory_error": observed.inventory_errors.get(name, ""),
         "nodes_ready": seen.nodes_ready if seen else None,
@@ -278,9 +279,9 @@ def _signals(verdict: Verdict | None, now: Now) -> list[dict[str, Any]]:
             "votes": [
                 {
                     "vantage": vote.vantage,
-                    "vote": vote.vote.value,
-                    "outcome": vote.outcome.value if vote.outcome else None,
-                    "seen_at": to_plain(_wall(now, vote.measured_mono)),
+                    "vote": str(vote.vote),
+                    "outcome": str(vote.outcome) if vote.outcome else None,
+                    "seen_at": _time_text(now, vote.measured_mono),
                     "failures": vote.failures,
                     "successes": vote.successes,
                     "reason": vote.reason,
@@ -294,8 +295,9 @@ def _signals(verdict: Verdict | None, now: Now) -> list[dict[str, Any]]:
     ]
 
 
-def _wall(now: Now, mono: float | None) -> datetime | None:
-    return None if mono is None else now.wall_of(mono)
+def _time_text(now: Now, mono: float | None) -> str | None:
+    """RFC 3339, several times faster than by `to_plain`. A status has a dozen of these for each cluster."""
+    return None if mono is None else str(msgspec.to_builtins(now.wall_of(mono)))
 
 
 def _signal_row(observed: ObservedFleet, subject: Subject, now: Now) -> dict[str, Any] | None:
@@ -307,7 +309,7 @@ def _signal_row(observed: ObservedFleet, subject: Subject, now: Now) -> dict[str
         "probe": signal.probe.value,
         "outcome": signal.result.outcome.value,
         "detail": signal.result.detail,
-        "seen_at": to_plain(now.wall_of(signal.at_mono)),
+        "seen_at": _time_text(now, signal.at_mono),
     }
 
 

@@ -15,6 +15,8 @@ from datetime import datetime
 from functools import partial
 from typing import Any
 
+import msgspec
+
 from failover.controller.pace import Pace
 from failover.controller.state.context import Context
 from failover.controller.state.databases import DATABASES_KEY
@@ -383,7 +385,7 @@ class StatePersistence:
             found = await self._store.get(STATUS_KEY)
             known = json.loads(found[1]) if found else document
             document = known | {key: document[key] for key in STANDALONE_STATUS_KEYS}
-        await self._write(STATUS_KEY, canonical_json(document))
+        await self._write(STATUS_KEY, status_json(document))
 
     async def _write(self, key: str, text: str) -> None:
         mark = _digest(text)
@@ -400,6 +402,14 @@ class StatePersistence:
             self._versions[key] = version
             self._written[key] = mark
             self._context.clear_store_error()
+
+
+def status_json(document: dict[str, Any]) -> str:
+    """Encodes plain data several times faster than `canonical_json`. Floats may be spelled differently, so no hash may rely on it."""
+    try:
+        return msgspec.json.encode(document, order="sorted").decode()
+    except TypeError:  # msgspec sorts only text keys, and refuses subclasses of float
+        return canonical_json(document)
 
 
 def _digest(text: str) -> bytes:
