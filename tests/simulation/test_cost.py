@@ -90,6 +90,15 @@ def test_in_a_full_fleet_the_reference_sheds_as_the_policy_says() -> None:
     assert lost(north_dies, shape="small-short", application="ledger") == [33, 60, 60]
 
 
+def test_the_reference_returns_shed_replicas_soon_after_a_recovery() -> None:
+    def recovers(world: SimulatedWorld) -> None:
+        world.dead.clear()
+        for cluster in world.clusters.values():
+            cluster.ready_s = 1.0
+
+    assert lost(*[north_dies] * 25, recovers, shape="small-short", application="ledger") == [33, 60, 0]
+
+
 @pytest.mark.parametrize("shape", ["whole-steered", "small-parts-steered", "small-database"])
 def test_without_a_fault_the_reference_loses_nothing(shape: str) -> None:
     assert all(lost(shape=shape, seed=seed) == [0, 0, 0] for seed in range(12))

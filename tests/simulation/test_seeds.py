@@ -168,8 +168,8 @@ def test_there_are_at_least_sixty_kinds_of_faults() -> None:
 
 
 def test_a_simulation_that_is_stopped_has_the_same_log_until_then() -> None:
-    early = play(3, tell=True, stop=lambda now, _: now > 70)
-    late = play(3, tell=True, stop=lambda now, _: now > 90)
+    early = play(3, tell=True, stop=lambda now, _: now.at > 70)
+    late = play(3, tell=True, stop=lambda now, _: now.at > 90)
     assert early.stopped
     assert 70 < early.simulated_s <= 80
     before = [line for line in early.lines if float(line[:10]) < 70]

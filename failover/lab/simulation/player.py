@@ -40,6 +40,7 @@ from .findings import worst_first
 from .fleet import Shape, shape_of
 from .judge.circumstances import ReferenceMeter
 from .judge.cost import NO_COST, Cost, Intolerable, cost_of, intolerable
+from .judge.record import Second
 from .judge.rules import judge, timeline
 from .judge.witness import Witness
 from .liveness import check_liveness
@@ -76,10 +77,10 @@ FAILBACK_S = 45.0
 PHASE_MAX_S = 7200.0
 """A phase that lasts longer than this counts as hung."""
 ACKS_SHARE = 0.7
-ASKS_EVERY_S = 10
+ASKS_EVERY_S = 5
 
-ShouldStop = Callable[[float, Sequence[Violation]], bool]
-"""Gets the time and the findings so far, every `ASKS_EVERY_S`."""
+ShouldStop = Callable[[Second, Sequence[Violation]], bool]
+"""Gets the latest snapshot and the findings so far, every `ASKS_EVERY_S`."""
 
 
 @dataclass(slots=True)
@@ -179,7 +180,7 @@ async def _play_world(
         """Runs on the witness's timer, since one more timer would reorder those of the same moment."""
         if stop is not None and len(witness.record.seconds) % ASKS_EVERY_S == 0 and not result.stopped:
             so_far = [*result.violations, *found, *(one for oracle in oracles for one in oracle.found)]
-            if stop(world.mono, so_far + judge(replace(witness.record, ending=None))):
+            if stop(witness.record.seconds[-1], so_far + judge(replace(witness.record, ending=None))):
                 result.stopped = True
                 limit.reschedule(world.mono)
 

@@ -6,13 +6,17 @@ from collections.abc import Callable, Sequence
 from .fault_schedule import FAULT_PHASE_S, LOSSES, ScheduledFault
 from .faults import FAULTS
 from .findings import Violation
-from .judge.rules import AFTERMATH_S, HARM_S, rated_at
+from .judge.record import Second
+from .judge.rules import AFTERMATH_S, FAILING_SHARE, HARM_S, rated_at
 from .player import Result, play
 from .saved_seed import saved_seed_of
 
 LATER_S = 60.0
 """A trial is given up this long after the moment at which the finding last showed."""
-SELDOM_CAUSES = ("vantage", "path", "clock", "disk", "dns", "control plane")
+BEGINS_LATER_S = 20.0
+"""For `FAILURE_RULES`, a trial is given up unless the failures are under way this long after they first began."""
+FAILURE_RULES = ("harm", "unpaged", "untrue-ok")
+SELDOM_CAUSES = ("vantage", "path", "clock", "disk", "dns")
 LEAVING_TRACES = ("people", "edits", "manifests", "members", "workloads", "rebuilding")
 """Faults of these areas have effects long after their end."""
 
@@ -40,9 +44,15 @@ def _likeliest_first(faults: Sequence[ScheduledFault], finding: Violation) -> li
 
     def suspicion(one: ScheduledFault) -> float:
         area = FAULTS[one.fault].area
-        recent = one.lasts or one.at + one.seconds + AFTERMATH_S / 2 >= finding.at
+        ended = not one.lasts and one.at + one.seconds + AFTERMATH_S / 2 < finding.at
+        recent = not ended and one.at <= finding.at + AFTERMATH_S / 2
         traces = area in LEAVING_TRACES and finding.at > FAULT_PHASE_S
-        return 2 * (one.fault in LOSSES) + (recent or traces) - (area in SELDOM_CAUSES) + 1 / kinds[one.fault]
+        return (
+            2 * (one.fault in LOSSES)
+            + 2 * (recent or traces)
+            - (area in SELDOM_CAUSES)
+            + 1 / kinds[one.fault]
+        )
 
     return sorted(faults, key=suspicion, reverse=True)
 
@@ -59,7 +69,8 @@ def fewest(
         return tried[key]
 
     every = [*suspects, *(one for one in schedule if one not in suspects)]
-    kept = list(next(filter(suffice, (suspects[:3], suspects[:6], suspects, every))))
+    guesses = (suspects[:3], suspects[:6], suspects[:9], suspects, every)
+    kept = next(list(one) for one in guesses if suffice(one))
 
     def drop(group: Sequence[ScheduledFault]) -> None:
         if suffice(fewer := [one for one in kept if one not in group]):
@@ -80,11 +91,8 @@ class ShrinkTrials:
 
     def __init__(self, result: Result, finding: Violation) -> None:
         self._result, self._wanted = result, (finding.invariant, finding.check, finding.harm)
-        timely = finding.check in (
-            "harm",
-            "unpaged",
-            "untrue-ok",
-        )  # others may be reported long after their `at`
+        self._finding = finding
+        timely = finding.check in FAILURE_RULES  # others may be reported long after their `at`
         self._shown_at = rated_at(finding) + HARM_S if timely else result.simulated_s
 
     def reproduces(self, faults: Sequence[ScheduledFault]) -> bool:
@@ -100,5 +108,16 @@ class ShrinkTrials:
             (one.invariant, one.check, one.harm) == self._wanted and rated_at(one) <= now for one in found
         )
 
-    def _is_decided(self, now: float, found: Sequence[Violation]) -> bool:
-        return now > self._shown_at + LATER_S or self._shows(now, found)
+    def _is_decided(self, now: Second, found: Sequence[Violation]) -> bool:
+        if now.at > self._shown_at + LATER_S or self._shows(now.at, found):
+            return True
+        check = self._finding.check
+        if (
+            check not in FAILURE_RULES
+            or now.at < self._finding.at + BEGINS_LATER_S
+            or self._shows(float("inf"), found)
+        ):
+            return False
+        fails = len(now.writers) > 1 or any(sum(one) >= FAILING_SHARE for one in now.failures.values())
+        paged = check == "unpaged" and bool(now.pages or now.received)
+        return not fails or paged or (check == "untrue-ok" and now.word != "OK")

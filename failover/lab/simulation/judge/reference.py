@@ -16,7 +16,7 @@ from .record import FOREIGN, NO_ADDRESS, ServedPlace, failures_of
 
 REACTION_S = 15
 KEEPS_SPARES_S = 120
-"""Added replicas stay this long after they were last needed, which is longer than any TTL."""
+"""Added replicas stay this long after they were last needed, or for one TTL if others may have been shed for them."""
 WORSE = 0.03
 """A cluster's replicas are replaced if it fails this much more of its requests than the best cluster."""
 GAIN = 0.002
@@ -80,6 +80,7 @@ class CopiedApplication:
         self.ready = {name: one.usual for name, one in facts.places.items()}
         self.believed = dict.fromkeys(facts.places, 1.0)
         self.needed_until = dict.fromkeys(facts.places, 0.0)
+        self.keeps_spares_s = ttl_s if facts.sheds else KEEPS_SPARES_S
         self.surprised_until = 0
         self.answer = facts.shares
         self.published: list[Shares] = []
@@ -182,7 +183,7 @@ class ReferenceOperator:
             pods, limits = copy.pods[cluster], self._facts.clusters[cluster]
             if needed < len(pods):
                 until = copy.needed_until[cluster] = int(
-                    min(copy.needed_until[cluster], self._now + KEEPS_SPARES_S)
+                    min(copy.needed_until[cluster], self._now + copy.keeps_spares_s)
                 )
                 if until > self._now:
                     self._due.add(until)
