@@ -252,3 +252,26 @@ def test_kubectl_goes_on_after_a_real_cluster_has_joined(
         assert f"{issuer.url}#ada" in said.stdout, said.stderr
         assert issuer.asked.count("/token") == 2
         assert asyncio.run(sent(file)) == saved(file)["id-token"]
+
+
+@pytest.mark.parametrize("exempt", ["localhost", "127.0.0.1"])
+async def test_the_proxy_is_skipped_only_for_an_exempt_issuer(
+    issuer: Issuer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, exempt: str
+) -> None:
+    tunnels = []
+
+    async def refuse(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        tunnels.append(await reader.readuntil(b"\r\n\r\n"))
+        writer.write(b"HTTP/1.1 403 Forbidden\r\n\r\n")
+        writer.close()
+
+    async with await asyncio.start_server(refuse, "127.0.0.1", 0) as proxy:
+        monkeypatch.setenv("https_proxy", f"http://127.0.0.1:{proxy.sockets[0].getsockname()[1]}")
+        monkeypatch.setenv("no_proxy", exempt)
+        file = write(tmp_path, issuer.login(EXPIRED))
+        if exempt == "localhost":
+            assert "403" in await failure(file)
+            assert (len(tunnels), issuer.asked) == (1, [])
+        else:
+            assert await sent(file) == saved(file)["id-token"]
+            assert not tunnels

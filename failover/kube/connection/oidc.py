@@ -120,9 +120,9 @@ def _refresh(config: Mapping[str, str]) -> tuple[BaseException | None, dict[str,
     from kubernetes.client import Configuration
     from kubernetes.config import kube_config
 
-    from failover.kube.connection.oidc_session import TokenSession
+    from failover.kube.connection.oidc_session import DiscoveryClient, TokenSession
 
-    kube_config.OAuth2Session = TokenSession
+    kube_config.ApiClient, kube_config.OAuth2Session = DiscoveryClient, TokenSession
     answer: dict[str, Any] = {}
     only: dict[str, Any] = {
         "clusters": [{"name": "only", "cluster": {}}],

@@ -1,14 +1,30 @@
-"""The token request of the `kubernetes` client, authenticated as kubectl does it.
+"""The two requests with which the `kubernetes` client refreshes a token, sent as kubectl sends them.
 
 The client would send its credentials both in the header and in the form. RFC 6749, section 2.3, forbids that, and issuers refuse it.
 """
 
 from contextlib import suppress
 from contextvars import ContextVar
+from types import SimpleNamespace
 from typing import Any
 from urllib.parse import quote_plus
 
+from kubernetes.client import ApiException
 from requests_oauthlib import OAuth2Session
+
+
+class DiscoveryClient:
+    """Asks the issuer for its token endpoint. The client's own request would match `NO_PROXY` against `localhost`, not the issuer."""
+
+    def __init__(self, configuration: Any) -> None:
+        self._ca_file = configuration.ssl_ca_cert
+
+    def request(self, method: str, url: str) -> SimpleNamespace:
+        with OAuth2Session() as session:
+            response = session.request(method, url, verify=self._ca_file)
+        if not response.ok:
+            raise ApiException(status=response.status_code)
+        return SimpleNamespace(status=response.status_code, data=response.content)
 
 
 class TokenSession(OAuth2Session):  # type: ignore[misc]
