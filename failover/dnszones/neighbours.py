@@ -106,6 +106,7 @@ def findings(
     found = [
         *(NameFinding(sentence, stays=True) for sentence in told if sentence),
         *_encrypted_owner_records([name for name in plain if name not in around.create_only], records),
+        *_suffixed_owner_records({*plain} - {*marked, *around.create_only}, records),
         *_hidden_by_fences(managed, records, around, apex),
     ]
     bindings = _bindings(records)
@@ -176,6 +177,27 @@ def _encrypted_owner_records(names: Collection[str], records: RecordValues) -> I
                 f"the owner of {name} is unknown: the TXT record {mark} looks like an encrypted "
                 "ownership record of external-dns, which would undo a failover. If external-dns "
                 "manages this DNS name, exclude the name in external-dns"
+            )
+            yield NameFinding(sentence, stays=False)
+
+
+def _suffixed_owner_records(names: Collection[str], records: RecordValues) -> Iterator[NameFinding]:
+    """Finds ownership records such as `a-shop-prod` without a name of their own: `-prod` is a suffix, or `shop-prod` was deleted."""
+    held = {*names, *(name for name, kind in records if kind != "TXT")}
+    for (mark, kind), values in sorted(records.items()):
+        if kind != "TXT" or not any(map(_HERITAGE.search, values)) or _name_owned_by(mark, held):
+            continue
+        labels = mark.split(".")
+        shorter = (
+            ".".join((label[:end], *labels[skipped:]))
+            for skipped in (1, 2)  # a suffix may contain a dot
+            for label in (labels[0], _TYPE_FIRST.sub("", labels[0]))
+            for end in range(len(label), 0, -1)
+        )
+        if (name := next((one for one in shorter if one in held), "")) in names:
+            sentence = (
+                f"{name} may belong to external-dns, which would undo a failover: the TXT record {mark} looks like its "
+                "ownership record with a `--txt-suffix`. If so, exclude the DNS name in external-dns; then delete that record"
             )
             yield NameFinding(sentence, stays=False)
 
