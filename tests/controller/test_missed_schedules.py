@@ -288,3 +288,16 @@ def test_a_paused_fleet_s_job_is_refused_by_name() -> None:
         await fleet.stop()
 
     run_virtual(story())
+
+
+def test_jitter_ends_before_the_next_start_in_a_short_interval() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        calendar = await at_work(fleet, replace(OFTEN, cron="*/7 * * * *", jitter_s=400.0))
+        now = fleet.clock.now().wall.replace(minute=55)
+        starts = [calendar._next_due(calendar._jobs[OFTEN.name], None, now) for _ in range(50)]
+        assert {one and one.minute for one in starts} == {56, 57, 58, 59}
+        stop(calendar)
+        await fleet.stop()
+
+    run_virtual(story())

@@ -188,6 +188,9 @@ class Calendar:
 
     def _next_due(self, job: Job, previous: datetime | None, now: datetime) -> datetime | None:
         due, jitter_s = job.following(previous, now), job.schedule.jitter_s
+        if due and jitter_s and (after := job.following(None, due + timedelta(seconds=1))):
+            # Intervals differ, as after minute 56 of `*/7`. A start that came after the next one would lose that.
+            jitter_s = min(jitter_s, after.timestamp() - due.timestamp() - 1)
         return due and due + timedelta(seconds=self._context.ports.random.uniform(0, jitter_s))
 
     async def _save_history(self) -> None:
