@@ -174,6 +174,11 @@ def test_status_names_the_replicas_in_a_cluster_that_has_left_the_placement() ->
         )
         await fleet.clock.sleep(300)
         assert "left-behind" in differences(fleet)
+        fleet.policy = fleet.controller.context.policy
+        await fleet.crash()
+        fleet.boot()
+        await fleet.clock.sleep(300)
+        assert "left-behind" in differences(fleet)
         fleet.clusters[NORTH].set_replicas(WEB, 0, "kubectl")
         await fleet.until(lambda: "left-behind" not in differences(fleet), seconds=90, step=5)
         await fleet.stop()

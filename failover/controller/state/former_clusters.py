@@ -14,7 +14,7 @@ EVERY_S = 10.0
 
 
 class FormerClusters:
-    """Tracks the clusters that left a placement, but only if they left while this controller was running."""
+    """Tracks the clusters that left a placement. Their workloads are stored with the inventory."""
 
     def __init__(self) -> None:
         self._left: dict[ClusterName, set[WorkloadRef]] = {}
@@ -24,6 +24,12 @@ class FormerClusters:
     def running(self) -> frozenset[tuple[ClusterName, WorkloadRef]]:
         """The (cluster, workload) pairs that had replicas at the last read."""
         return frozenset((name, ref) for name, refs in self._left.items() for ref in refs)
+
+    def running_in(self, name: ClusterName) -> tuple[WorkloadRef, ...]:
+        return tuple(sorted(self._left.get(name, ()), key=str))
+
+    def restore(self, name: ClusterName, refs: tuple[WorkloadRef, ...]) -> None:
+        self._left.setdefault(name, set()).update(refs)
 
     def note(self, policy: Policy, before: ClusterInventory | None, seen: ClusterInventory) -> None:
         """Finds the workloads that the last inventory showed with replicas, and that the policy no longer places there."""
@@ -43,7 +49,7 @@ class FormerClusters:
 
     async def read(self, name: ClusterName, cluster: Cluster, mono: float) -> None:
         """Rereads the workloads, and forgets those that have stopped or that failover may no longer read."""
-        refs = sorted(self._left.get(name, ()), key=str)
+        refs = self.running_in(name)
         if refs and mono >= self._due.get(name, mono):
             self._due[name] = mono + EVERY_S
             try:

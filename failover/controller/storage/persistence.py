@@ -24,10 +24,11 @@ from failover.controller.state.images import IMAGES_KEY
 from failover.controller.status.document import STATUS_KEY
 from failover.controller.status.incident_log import INCIDENTS_KEY, IncidentLog
 from failover.health import DurableHealth, durable, restore
-from failover.model.codec import canonical_json, from_newer
+from failover.model.codec import canonical_json, from_newer, later
 from failover.model.errors import Conflict, StoreError
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.inventory import ClusterInventory
+from failover.model.policy import WorkloadRef
 from failover.model.time import Now
 from failover.model.traffic_history import TRAFFIC_KEY, traffic_history_from
 from failover.status.document import Status
@@ -54,6 +55,8 @@ class StoredInventory:
 
     taken_at: datetime
     inventory: ClusterInventory
+    left_running: tuple[WorkloadRef, ...] = later(())
+    """Workloads that still run there, although the cluster has left their placement."""
 
 
 class StatePersistence:
@@ -182,6 +185,7 @@ class StatePersistence:
             known = observed.inventories.get(entry.name)
             if known is None or (not observed.reads(entry.name) and known.taken_mono < seen.taken_mono):
                 observed.inventories[entry.name] = seen
+                observed.former.restore(entry.name, kept.left_running)
         self._context.select_workloads()
 
     async def _load_images(self, clusters: Iterable[ClusterName]) -> None:
@@ -337,7 +341,9 @@ class StatePersistence:
                 continue
             self._saved_at[name] = seen.taken_mono
             kept = StoredInventory(
-                taken_at=now.wall_of(seen.taken_mono), inventory=replace(seen, taken_mono=0.0)
+                taken_at=now.wall_of(seen.taken_mono),
+                inventory=replace(seen, taken_mono=0.0),
+                left_running=self._context.observed.former.running_in(name),
             )
             await self._write(INVENTORY_KEY + name, canonical_json(kept))
         await self._save_images()
