@@ -29,7 +29,10 @@ LEFTOVER = re.compile(r"\.[#_~].*|~\$.*")
 """Matches lock files of Emacs and office programs, and macOS `._` metadata files."""
 BACKUP = re.compile(r"(?i).*\.(ya?ml|json)(~|\.(bak|orig|old|save|sw[a-p]|tmp))|#.*#")
 ENTRIES_MAX = 5000
-_POLICY = re.compile(rb"apiVersion[\"']?\s*:\s*[\"']?failover", re.IGNORECASE)
+_POLICY = re.compile(
+    rb"apiVersion[\"'\s\x80-\xff]{0,80}(:|\xef\xbc\x9a)[\"'\s\x80-\xff]*failover", re.IGNORECASE
+)
+"""Also matches with no-break spaces, typographic quotes or a full-width colon, so that such a file is read and not skipped."""
 _KUBECONFIG = re.compile(
     rb"^(?:[ \t{]*[\"']?kind[\"']?\s*:\s*[\"']?Config\b|(?:clusters|contexts|current-context|users):)",
     re.MULTILINE,

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from failover.model.reasons import Problem
+from failover.policy.lookalikes import LINE_LENGTH_MAX, lookalike_note
 
 Path_ = tuple[str | int, ...]
 Spot = tuple[int, int, "dict[str, Spot] | list[Spot] | None"]
@@ -46,6 +47,13 @@ class Source:
         """Line and column, from 1, of a character."""
         line = bisect_right(self._lines, index)
         return line, index - self._lines[line - 1] + 1
+
+    def note(self, line: int) -> str:
+        """Names a character in that line that is not what it looks like; "" if there is none."""
+        if not line or self.text.isascii():
+            return ""
+        start = self._lines[line - 1]
+        return lookalike_note(_BREAK.split(self.text[start : start + LINE_LENGTH_MAX + 1])[0])
 
 
 def _child_spot(spot: Spot, name: str | int) -> Spot | None:
@@ -99,7 +107,12 @@ class MarkedDocument:
         """Builds a problem located at the value of `path`, or with `key` at its key. Adds it to `echoes` if a hole caused it."""
         line, column = self.place(path, key=key)
         made = Problem(
-            file=self.file, line=line, column=column, path=dotted(path), sentence=sentence, warning=warning
+            file=self.file,
+            line=line,
+            column=column,
+            path=dotted(path),
+            sentence=sentence + self.source.note(line),
+            warning=warning,
         )
         below = (hole for hole in self.holes if hole[: len(path)] == path and len(hole) > len(path))
         if self.follows(path) or any(str(hole[-1]) in sentence for hole in below):

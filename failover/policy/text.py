@@ -4,6 +4,7 @@ import codecs
 import re
 
 from failover.model.reasons import Problem
+from failover.policy.lookalikes import BLANK, INVISIBLE, ZERO_WIDTH
 from failover.policy.marked import Source
 
 BYTE_ORDER_MARKS = (
@@ -50,18 +51,25 @@ def decode_text(data: bytes) -> str:
         raise NotText(sentence, line, column) from None
 
 
-_SPACE_LOOKALIKES = "\u00a0\u1680\u2000-\u200d\u202f\u205f\u2060\u3000\ufeff"
-_ODD_SPACE = re.compile(f"(\"(?:[^\"\\\\\n]|\\\\.)*\"|'[^'\n]*'|#.*)|[{_SPACE_LOOKALIKES}]")
+_BLOCK_SCALAR = r"^(?P<indent> *+)[ -~]*[:-] [|>][-+0-9]*[ \r]*(?:#.*)?$(?:\n(?:(?P=indent) .*|[ \r]*$))*"
+_QUOTE_OR_COMMENT = r""""(?:[^"\\\n]|\\.)*"|'[^'\n]*'|#.*"""
+_ODD_SPACE = re.compile(
+    rf"({_BLOCK_SCALAR}|{_QUOTE_OR_COMMENT}|(?<=\w)[{INVISIBLE}]++(?=\w))|(?P<blank>[{BLANK}])|[{ZERO_WIDTH}]",
+    re.MULTILINE,
+)
 
 
 def odd_spaces(text: str) -> list[int]:
-    """Returns the offsets of space-like or invisible characters that YAML does not treat as spaces, outside quotes and comments."""
+    """Returns the offsets of space-like or invisible characters that YAML does not treat as spaces.
+
+    Those in quotes, comments and block scalars, or between letters, may be meant, and do not count.
+    """
     return [match.start() for match in _ODD_SPACE.finditer(text) if match[1] is None]
 
 
 def with_plain_spaces(text: str) -> str:
-    """Replaces each character that `odd_spaces` finds with an ASCII space."""
-    return _ODD_SPACE.sub(lambda match: match[1] or " ", text)
+    """Returns the text as it looks: each character that `odd_spaces` finds becomes a space, or nothing if it has no width."""
+    return _ODD_SPACE.sub(lambda match: match[1] or (" " if match["blank"] else ""), text)
 
 
 def odd_space_warning(file: str, text: str, odd: list[int]) -> Problem:
@@ -72,7 +80,10 @@ def odd_space_warning(file: str, text: str, odd: list[int]) -> Problem:
         if len(odd) > 1
         else ""
     )
+    code = f"U+{ord(text[odd[0]]):04X}"
     sentence = (
-        f"a character that looks like a space (U+{ord(text[odd[0]]):04X}) is read as a normal space{more}"
+        f"a character that looks like a space ({code}) is read as a normal space{more}"
+        if text[odd[0]].isspace()
+        else f"an invisible character ({code}) is ignored{more}"
     )
     return Problem(file=file, line=line, column=column, sentence=sentence, warning=True)

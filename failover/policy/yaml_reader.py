@@ -66,6 +66,7 @@ class TextReader:
     def refuse(self, at: int | None, sentence: str) -> None:
         """Records a problem at offset `at`, or for the whole file if None. Raises _Stop after too many problems."""
         line, column = self._source.place(at) if at is not None else (0, 0)
+        sentence += self._source.note(line)
         self.problems.append(Problem(file=self._source.file, line=line, column=column, sentence=sentence))
         if len(self.problems) >= PROBLEMS_MAX:
             raise _Stop

@@ -14,6 +14,7 @@ import yaml
 
 from failover.model.reasons import Problem
 from failover.policy.fields import quote_value
+from failover.policy.lookalikes import INVISIBLE
 from failover.policy.marked import MarkedDocument, Spot
 from failover.policy.scalars import KUBERNETES, kubernetes_key, kubernetes_value
 from failover.policy.yaml_reader import TextReader, TooDeep
@@ -32,6 +33,8 @@ _TYPES: dict[str, tuple[type, ...]] = {
 }
 _JSON_ESCAPE = re.compile(r"\\u[dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA-F]{2}|\\.")
 _SPACE = re.compile(r"\s*")
+_STRAY = re.compile(f"(^-?|:)[{INVISIBLE}]|[{INVISIBLE}]$")
+"""An invisible character where a space would be YAML's syntax."""
 
 
 def read_documents(name: str, text: str) -> tuple[list[MarkedDocument], list[Problem], list[Problem]]:
@@ -62,6 +65,10 @@ def _from_json(text: str) -> str:
 
 def _join_surrogates(match: re.Match[str]) -> str:
     return match[0] if len(match[0]) == 2 else f"\\U{ord(json.loads(f'{chr(34)}{match[0]}{chr(34)}')):08X}"
+
+
+def _has_stray_character(scalar: Any) -> bool:
+    return not (scalar.style or scalar.value.isascii()) and _STRAY.search(scalar.value) is not None
 
 
 class _KubectlReader(TextReader):
@@ -117,6 +124,8 @@ class _KubectlReader(TextReader):
         tag, event.tag = event.tag, None
         if tag is None:
             value = super()._scalar(event, at)
+            if _has_stray_character(event):
+                self._warn(at, "this text is not what it looks like: retype it, or put it in quotes")
         elif tag.startswith(_YAML_TAG_PREFIX):
             event.style = '"'
             value = self._tagged_value(
@@ -184,6 +193,9 @@ class _KubectlReader(TextReader):
             self.refuse(at, "a key must be a plain name (if this is a {{ … }} template, render it first)")
             self._read_for_problems(parser, event)
             return None
+        if type(event) is yaml.ScalarEvent and _has_stray_character(event):
+            self.refuse(at, "this key is not what it looks like: retype it, or put it in quotes")
+            return None
         told = len(self.problems)
         name = kubernetes_key(self._value(parser, event, at)[0])
         if name is None and len(self.problems) == told:
@@ -205,6 +217,7 @@ class _KubectlReader(TextReader):
 
     def _warn(self, at: int, sentence: str) -> None:
         line, column = self._source.place(at)
+        sentence += self._source.note(line)
         self.warnings.append(
             Problem(file=self._source.file, line=line, column=column, sentence=sentence, warning=True)
         )

@@ -19,6 +19,7 @@ from failover.policy.manifests.reading import SourceObject
 from failover.policy.manifests.sources import Render
 from failover.policy.manifests.spelling import BuiltInKinds, misspellings
 from failover.policy.marked import dotted
+from failover.policy.read_documents import ReadDocuments
 from failover.policy.teams.overlay import Team, document_of, pushed_objects
 from failover.policy.teams.push import PushedObject, TeamPush, walk
 
@@ -81,7 +82,9 @@ def read_push(
     if kinds is not None:
         objects = assemble_objects(made.item, None, reading).written.values()
         made.note(misspellings((read.written for read in objects), kinds))
-    return push, list(map(str, sort_problems(made.warnings)))
+    own_file = ReadDocuments()
+    own_file.file(Path(own.marked.file))
+    return push, list(map(str, sort_problems([*own_file.warnings, *made.warnings])))
 
 
 def secret_bodies(push: TeamPush) -> list[str]:
