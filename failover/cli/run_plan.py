@@ -259,7 +259,7 @@ def finish(
     if not run:
         if answer.get("owes_more"):
             render.print_message(
-                "no cluster is changed now. The change is saved, and will be applied to each unreachable cluster when it returns"
+                "no cluster is changed now. The change is saved, and stays pending for each cluster that cannot take it yet"
             )
         elif planned is None or not planned["missing"]:
             render.print_message("nothing to do")

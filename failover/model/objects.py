@@ -475,6 +475,8 @@ class ClusterObjects:
     states: tuple[ObjectState, ...] = ()
     owned: tuple[OwnedObject, ...] = ()
     removal: RemovalFacts = field(default_factory=RemovalFacts)
+    obstacles: tuple[tuple[ObjectRef, str], ...] = ()
+    """Why an object has no state, unless the cluster is simply unreachable."""
 
 
 class ObjectSyncStatus(StrEnum):
@@ -496,4 +498,4 @@ class ObjectSyncStatus(StrEnum):
     UNKNOWN = "unknown"
     """The cluster could not be read. According to the ledger, this version was applied there."""
     OWED = "owed"
-    """The cluster could not be read, and this version is still pending there."""
+    """The object could not be read or compared, and this version is still pending there."""

@@ -16,7 +16,7 @@ from failover.controller.decisions.deploying import ObjectReadings
 from failover.controller.state.context import Context
 from failover.controller.state.object_transfers import heirs_of, tenants_of, unread_manifests
 from failover.controller.state.unanswered_objects import row_without_uid, unanswered_in
-from failover.controller.watches.object_watch import READ_TIMEOUT_S
+from failover.controller.watches.object_watch import READ_TIMEOUT_S, obstacle_in
 from failover.execution.guards.admission import is_automatic
 from failover.model.deletion import (
     CLAIM,
@@ -163,7 +163,7 @@ async def _read_cluster_objects(context: Context, removal: Removal, cluster: Clu
     facts = replace(facts, unanswered=removal.unanswered.get(cluster, ()))
     silent = ClusterObjects(cluster=cluster, taken_mono=None, owned=owned, removal=facts)
     if port is None or not context.observed.may_answer(cluster):
-        return silent
+        return _with_obstacle(silent, obstacle_in(context, cluster))
     prunes = request.run_kind is RunKind.PRUNE and not request.sources
     names = sorted({row.application for row in owned}) if prunes else []
     staying = [
@@ -177,7 +177,7 @@ async def _read_cluster_objects(context: Context, removal: Removal, cluster: Clu
     except (TargetError, TimeoutError) as error:
         sentence = f"{cluster}: its objects cannot be read: {str(error) or type(error).__name__}"
         context.emit_event("target.trouble", sentence, target=cluster)
-        return silent
+        return _with_obstacle(silent, obstacle_in(context, cluster, str(error) or "the request timed out"))
     states = found[: len(owned)]
     behind = (
         pair for name in names for pair in _outdated_workloads(context, name, cluster, found[len(owned) :])
@@ -195,6 +195,10 @@ async def _read_cluster_objects(context: Context, removal: Removal, cluster: Clu
         )
         facts = replace(facts, contents=dict(zip(containers, contents, strict=True)), claims=claims)
     return replace(silent, taken_mono=began, states=states, removal=facts)
+
+
+def _with_obstacle(unread: ClusterObjects, why: str) -> ClusterObjects:
+    return replace(unread, obstacles=tuple((row.ref, why) for row in unread.owned if why))
 
 
 def _outdated_workloads(

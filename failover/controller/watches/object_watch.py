@@ -8,6 +8,7 @@ is read more often, but covers only nodes and workloads.
 import asyncio
 from collections.abc import Collection, Iterable
 from contextlib import suppress
+from dataclasses import replace
 from datetime import datetime
 
 from failover.controller.state.context import Context
@@ -24,6 +25,7 @@ from failover.model.inventory import missing_permission
 from failover.model.journal import Run, RunState, StepState
 from failover.model.objects import ClusterObjects, ObjectRef, ObjectState, Release, WantedObject
 from failover.model.plan import RunKind
+from failover.model.text import without_name
 from failover.model.time import EPOCH_START
 from failover.supervision import cancel_and_wait, start_task
 
@@ -56,7 +58,10 @@ async def _read_cluster_objects(
     port, began = context.ports.clusters.get(cluster), context.now().mono
     owned, troubles = rows_with_moved(context, cluster, releases), context.observed.object_troubles
     if port is None or not context.observed.may_answer(cluster):
-        return ClusterObjects(cluster=cluster, taken_mono=None, owned=owned)
+        return _with_obstacles(
+            context, releases, ClusterObjects(cluster=cluster, taken_mono=None, owned=owned)
+        )
+    compared: set[ApplicationName] = set()
     states: list[ObjectState] = []
     forbidden: dict[ObjectRef, ObjectState] = {}
     failed, answered, lost_s = 0, 0, 0.0
@@ -84,14 +89,58 @@ async def _read_cluster_objects(
             break
         else:
             troubles.pop(key, None)
+            compared.add(release.application)
         answered += 1
     if failed and not answered:
-        return ClusterObjects(cluster=cluster, taken_mono=None, owned=owned)
+        return _with_obstacles(
+            context, releases, ClusterObjects(cluster=cluster, taken_mono=None, owned=owned)
+        )
     for state in states if forbidden else ():
         forbidden.pop(state.ref, None)  # applications may share a namespace
-    return ClusterObjects(
+    seen = ClusterObjects(
         cluster=cluster, taken_mono=began, states=(*states, *forbidden.values()), owned=owned
     )
+    return _with_obstacles(context, releases, seen, compared)
+
+
+def obstacle_in(context: Context, cluster: ClusterName, error: str = "") -> str:
+    """Why objects cannot be read in a cluster; "" if it is unreachable. `error`: that of the request for them."""
+    observed = context.observed
+    if (
+        cluster in observed.refused_clusters
+        or cluster in observed.identity_mismatches
+        or cluster in observed.throttling
+    ):
+        return without_name(observed.inventory_errors.get(cluster, error), cluster)
+    return without_name(error, cluster) if observed.reads(cluster) else ""
+
+
+def _with_obstacles(
+    context: Context,
+    releases: Iterable[Release],
+    seen: ClusterObjects,
+    compared: Collection[ApplicationName] = (),
+) -> ClusterObjects:
+    """Adds why objects have no state. Of the `compared` applications, only objects without a body were not asked for."""
+    known, found = {state.ref for state in seen.states}, list[tuple[ObjectRef, str]]()
+    for release in releases:
+        name = release.application
+        if name in compared:
+            why = (
+                "the controller lacks the Secret's values, and no readable cluster has them; "
+                f"`failover deploy {name} --policies FOLDER` sends them"
+            )
+        else:
+            trouble = context.observed.object_troubles.get((seen.cluster, name))
+            why = obstacle_in(
+                context,
+                seen.cluster,
+                trouble.sentence if trouble else "the requests for other applications' objects failed first",
+            )
+        found += (
+            (one.ref, why) for one in release.clusters.get(seen.cluster, ()) if why and one.ref not in known
+        )
+    return replace(seen, obstacles=tuple(found))
 
 
 def _in_read_order(context: Context, releases: Iterable[Release], cluster: ClusterName) -> list[Release]:

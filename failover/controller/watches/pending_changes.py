@@ -43,6 +43,8 @@ class PendingClusterChanges:
     by_hand: bool = False
     promoted: bool = False
     obsolete: tuple[OwnedObject, ...] = ()
+    obstacle: str = ""
+    """Why the objects could not be compared at the latest read. Automation keeps trying."""
 
     @property
     def sentence(self) -> str:
@@ -56,7 +58,7 @@ class PendingClusterChanges:
         parts = [counted(len(self.lacking), "object")] if self.lacking else []
         if self.older:
             parts.append(f"a newer version of {counted(len(self.older), 'object')}")
-        why = self.waits_for or "the pending changes are being applied now"
+        why = self.waits_for or self.obstacle or "the pending changes are being applied now"
         return f"cluster {self.cluster} has not yet received {' and '.join(parts)} of application {self.application}: {why}"
 
 
@@ -160,7 +162,18 @@ def _pending_in_cluster(
         waits_for=why or _why_not_stable(context, cluster) or _why_automation_waits(context),
         by_hand=bool(why),
         promoted=bool(promoted),
+        obstacle=_obstacle(context, release.application, cluster, lacking),
     )
+
+
+def _obstacle(
+    context: Context, application: ApplicationName, cluster: ClusterName, lacking: Collection[WantedObject]
+) -> str:
+    if trouble := context.observed.object_troubles.get((cluster, application)):
+        return trouble.sentence
+    seen = context.seen_objects.get(cluster)
+    obstacles = dict(seen.obstacles if seen else ())
+    return next((obstacles[item.ref] for item in lacking if item.ref in obstacles), "")
 
 
 def _is_promoted_elsewhere(context: Context, deployed: Deployed, cluster: ClusterName) -> bool | None:

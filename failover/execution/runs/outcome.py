@@ -33,7 +33,7 @@ from failover.model.text import counted, join_abbreviated, one_line
 from failover.model.values import replace, value_type
 
 PENDING_CODE, UNPLACED = "owed", "unplaced"
-"""Shortfall codes that belong to no guard: pending for an unreachable cluster, and replicas that fit nowhere."""
+"""Shortfall codes that belong to no guard: pending in a cluster, and replicas that fit nowhere."""
 BEST_EFFORT = (RunKind.REBALANCE, RunKind.PREPARATION)
 """These runs move what they can, and guarantee no final state."""
 NOT_ASKED_OF_AUTOMATION = ("mode", "busy", "no-writer")
@@ -333,10 +333,15 @@ def _unknown_outcomes(part: ApplicationPlan) -> Iterator[Shortfall]:
 
 
 def _pending_shortfalls(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
-    if clusters := sorted({row.cluster for row in part.objects if row.standing is ObjectSyncStatus.OWED}):
+    obstacles = {row.cluster: row.detail for row in part.objects if row.standing is ObjectSyncStatus.OWED}
+    for why in sorted(set(obstacles.values()), reverse=True):
+        clusters = sorted(name for name in obstacles if obstacles[name] == why)
         what = "the removal" if plan.run_kind.removes_objects else f"version {part.release}"
         verb = "is unreachable" if len(clusters) == 1 else "are unreachable"
-        sentence = f"{what} of application {part.application} is still pending in {join_abbreviated(clusters)}, which {verb}"
+        sentence = (
+            f"{what} of application {part.application} is still pending in {join_abbreviated(clusters)}"
+        )
+        sentence += f": {why}" if why else f", which {verb}"
         yield _shortfall(part.application, PENDING_CODE, sentence)
 
 
@@ -397,6 +402,13 @@ def _remedy(plan: Plan, first: Shortfall) -> str:
     for part in plan.applications if first.code in (UNPLACED, *SHORTAGES) else ():
         if part.application == first.application and part.unknown_capacity:
             return f"wait until the API server of {join_abbreviated(part.unknown_capacity, 3)} can be read"
+    rows = (
+        row for part in plan.applications if part.application == first.application for row in part.objects
+    )
+    if first.code == PENDING_CODE and any(
+        row.detail for row in rows if row.standing is ObjectSyncStatus.OWED
+    ):
+        return "remove the cause"
     return REMEDIES.get(first.code, "" if first.code == "aborted" else "remove the cause")
 
 

@@ -91,7 +91,7 @@ def rows_of(
     states = {state.ref: state for state in seen.states}
     owned = {row.ref: row for row in seen.owned if row.application == application}
     gone = {state.ref.name for state in seen.states if state.ref.kind == "Namespace" and not state.exists}
-    rows = []
+    rows, obstacles = [], dict(seen.obstacles)
     for item in wanted:
         state = states.get(item.ref) if seen.taken_mono is not None else None
         managed = owned.pop(item.ref, None)
@@ -99,7 +99,9 @@ def rows_of(
             managed = None  # its work went with the namespace
         standing = classify_object(item, state, managed)
         detail = _detail(application, standing, state)
-        if (
+        if standing is ObjectSyncStatus.OWED:
+            detail = obstacles.get(item.ref, "")
+        elif (
             state is not None
             and item.traits.job is not None
             and (found := _classify_job(item, state, managed))

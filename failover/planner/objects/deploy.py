@@ -352,16 +352,12 @@ def _has_a_version(application: Application, reading: ClusterObjects, work: Sequ
 
 
 def _pending_notes(reading: ClusterObjects, rows: Sequence[ObjectRow]) -> list[str]:
-    pending = [str(row.object) for row in rows if row.standing is ObjectSyncStatus.OWED]
+    pending = [row for row in rows if row.standing is ObjectSyncStatus.OWED]
     if not pending:
         return []
-    if reading.taken_mono is not None:
+    if why := pending[0].detail:
         return [
-            (
-                f"{join_abbreviated(pending)} cannot be updated in {reading.cluster}: the cluster did not answer "
-                "requests for these objects, or the controller lacks their contents. To send a Secret's values to "
-                "the controller, run `failover deploy` from the manifests' folder"
-            )
+            f"{join_abbreviated(str(row.object) for row in pending)} cannot be updated in {reading.cluster}: {why}"
         ]
     lacks = counted(len(pending), "object")
     return [

@@ -89,12 +89,13 @@ def _part(fleet: FleetView, name: ApplicationName, fates: DecisionsByCluster) ->
             )
             continue
         if reading.cluster not in fates:
+            why = dict(reading.obstacles).get(owned[0].ref, "")
             notes.append(
-                f"cluster {reading.cluster} cannot be read now: {counted(len(owned), 'object')} "
-                "will be removed once the cluster is reachable and stable"
+                f"cluster {reading.cluster} cannot be read now{f' ({why})' if why else ''}: {counted(len(owned), 'object')} "
+                "will be removed once the cluster is readable and stable"
             )
             rows += [
-                ObjectRow(cluster=reading.cluster, object=row.ref, standing=ObjectSyncStatus.OWED)
+                ObjectRow(cluster=reading.cluster, object=row.ref, standing=ObjectSyncStatus.OWED, detail=why)
                 for row in owned
             ]
             continue
