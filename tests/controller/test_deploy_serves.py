@@ -89,7 +89,8 @@ def test_a_minute_of_partial_failure_frees_the_application_for_a_failover(
     assert proof_of(value, ServingTrial(rolled_out_at=100.0, asked=True, refused_since=None), now) is proof
 
 
-def test_a_version_that_changes_no_workload_must_serve_in_the_last_cluster() -> None:
+@pytest.mark.parametrize("overrides", [[], ["soak"]])
+def test_a_version_that_changes_no_workload_must_serve_in_the_last_cluster(overrides: list[str]) -> None:
     async def story() -> None:
         base = policy()
         name = replace(base.applications[0].dns[0], name="site.example.test.")
@@ -101,7 +102,8 @@ def test_a_version_that_changes_no_workload_must_serve_in_the_last_cluster() -> 
         await fleet.clock.sleep(30)
         await user.write(greeting="broken")
         fleet.paths.answers = {(SITE, one): Answer.SERVER_ERROR for one in CLUSTERS}
-        run = (await user.deploy())["run"]
+        run = (await user.deploy(overrides=overrides))["run"]
+        assert all(user.holds(one)["data"] == {"greeting": "broken"} for one in CLUSTERS)
         assert context.runs[run].state is not RunState.DONE
         assert "does not serve in" in str(context.runs[run].steps)
 

@@ -11,7 +11,7 @@ from failover.controller.runs.object_waits import SETTLE_S, ObjectWaits
 from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.version_trials import VersionTrial, should_serve
 from failover.controller.state.context import Context
-from failover.execution.runs.serving_wait import GIVE_UP_AFTER_S, Proof
+from failover.execution.runs.serving_wait import GIVE_UP_AFTER_S, STRAY_S, Proof
 from failover.execution.runs.step_gate import wait_began
 from failover.health.service.evidence import outage_of
 from failover.model.ids import ClusterName, RunId, StepId
@@ -137,7 +137,12 @@ class RolloutWaits:
         cluster = max(proofs, key=lambda name: proofs[name][0])
         why = f"the new version does not serve in {cluster} after {now - course.rolled_out_at:.0f} s: {proofs[cluster][1]}"
         if SOAK in run.plan.overrides:
-            over = now - course.rolled_out_at >= GIVE_UP_AFTER_S
+            is_last = not any(
+                step.id in one.needs for one in run.plan.steps
+            )  # so a failure holds nothing back
+            if is_last and Proof.HOPELESS in kinds:
+                return _failed(step, why)
+            over = now - course.rolled_out_at >= GIVE_UP_AFTER_S + (STRAY_S if is_last else 0.0)
             return StepDone(step=step.id, note=f"{why}; `--all-at-once` waits no longer") if over else None
         overdue = now - course.rolled_out_at >= GIVE_UP_AFTER_S and self._is_overdue(run, step, course)
         if Proof.HOPELESS not in kinds and not overdue:
