@@ -55,12 +55,14 @@ def add_user(
         "role": role and role.value,
         "applications": list(applications),
         "expires": expires,
+        "issued": expires and datetime.now(UTC).isoformat(timespec="seconds"),
     }
     if known is not None:
         before = {
             "role": known.role.value,
             "applications": list(known.applications),
             "expires": known.expires and known.expires.isoformat(),
+            "issued": known.issued and known.issued.isoformat(),
         }
         spec = {key: value or before[key] for key, value in spec.items()}
     document = user_document(name, token, **spec)

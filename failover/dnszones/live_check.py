@@ -43,7 +43,7 @@ def check_names(zone: Zone, names: Sequence[tuple[str, str]]) -> tuple[list[Ques
 
 def check_expiry(zone: Zone) -> list[str]:
     """A warning if the credentials expire soon."""
-    return list(expiry_warnings(zone.credentials_expire, datetime.now(UTC).date()))
+    return list(expiry_warnings(zone.credentials_expire, datetime.now(UTC).date(), zone.credentials_issued))
 
 
 async def check_servers(zone: Zone, delegated: DelegatedServers, serial: int | None) -> list[str]:

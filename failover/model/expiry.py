@@ -37,11 +37,23 @@ def expiry_stage(left: timedelta, life: timedelta = timedelta.max) -> ExpiryStag
     return ExpiryStage.WARNS if left <= min(WARNS_BEFORE, life * WARNS_IN_LAST) else ExpiryStage.FAR
 
 
-def expiry_warnings(until: str, today: date) -> tuple[str, ...]:
+def lifetime(issued: date | None, expires: date) -> timedelta:
+    """Without a plausible start, the lifetime counts as long, so that warnings come early."""
+    return expires - issued if issued is not None and issued < expires else timedelta.max
+
+
+def dated_expiry_stage(until: str, today: date, issued: str) -> ExpiryStage:
+    """The stage of DNS credentials, by their ISO dates in the policy. The day before their last one always pages."""
+    day = date.fromisoformat(until)
+    life = lifetime(date.fromisoformat(issued) if issued else None, day)
+    return ExpiryStage.PAGES if (day - today).days <= 1 else expiry_stage(day - today, life)
+
+
+def expiry_warnings(until: str, today: date, issued: str = "") -> tuple[str, ...]:
     """A warning about DNS credentials, or () if there is none. `until`: their ISO date in the policy, "" for never."""
     if not until:
         return ()
     day = date.fromisoformat(until)
     if day < today:
         return (f"the credentials expired on {day}",)
-    return (f"the credentials expire on {day}",) if expiry_stage(day - today) else ()
+    return (f"the credentials expire on {day}",) if dated_expiry_stage(until, today, issued) else ()

@@ -3,6 +3,7 @@
 from datetime import datetime
 from enum import StrEnum
 
+from failover.model.codec import later
 from failover.model.values import value_type
 
 
@@ -28,6 +29,7 @@ class User:
     token_sha256: tuple[str, ...]
     expires: datetime | None = None
     applications: tuple[str, ...] = ()
+    issued: datetime | None = later(None)
 
     def has_expired(self, now: datetime) -> bool:
         return self.expires is not None and now >= self.expires

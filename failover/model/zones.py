@@ -50,7 +50,7 @@ class Zone:
     * `repair`: whether drift is corrected automatically.
     * `requests_per_s`: the account's request limit, part of which is reserved for failovers; 0 for the provider's default.
     * `prepare`: use health-checked records as well (Route 53).
-    * `credentials_expire`: ISO date, "" for never.
+    * `credentials_expire`: ISO date, "" for never. `credentials_issued`: ISO date, "" if unknown.
     * `patience_s`: how long a run waits for a silent provider before continuing without it.
     * `fence`: BEST_EFFORT or SELFTESTED if the provider does not guarantee to refuse a stale change, else "".
 
@@ -82,6 +82,7 @@ class Zone:
     repair: bool = later(False)
     prepare: bool = later(False)
     credentials_expire: str = later("")
+    credentials_issued: str = later("")
     patience_s: float = later(ZONE_PATIENCE_S)
     subscription: str = later("")
     resource_group: str = later("")

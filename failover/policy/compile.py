@@ -360,6 +360,7 @@ def _zone(item: Parsed, apexes: Counter[str]) -> Zone:
         repair=spec.repair,
         prepare=spec.prepare,
         credentials_expire=spec.credentials_expire,
+        credentials_issued=spec.credentials_issued,
         patience_s=spec.patience or (ZONE_PATIENCE_S if alone else ZONE_PATIENCE_BESIDE_S),
     )
 
@@ -518,5 +519,6 @@ def _user(item: Parsed) -> User:
         role=Role(spec.role),
         token_sha256=spec.token_sha256,
         expires=spec.expires,
+        issued=spec.issued,
         applications=tuple(spec.applications),
     )

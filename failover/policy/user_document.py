@@ -35,6 +35,10 @@ class UserSpec(Document):
     expires: Moment | None = Field(
         None, description="When the user's tokens expire: a date (from midnight UTC) or an RFC 3339 time."
     )
+    issued: Moment | None = Field(
+        None,
+        description="When the token was created. `status` then warns only in the last quarter of its lifetime.",
+    )
     applications: list[Name] = Field(
         [],
         description="Restricts the user to changing these applications. A restricted user cannot pause "

@@ -92,6 +92,10 @@ class ZoneSpec(Document):
         "",
         description="Expiry date of the credentials, as YYYY-MM-DD. `status` warns from 60 days before.",
     )
+    credentials_issued: OneLine = Field(
+        "",
+        description="Creation date of the credentials, as YYYY-MM-DD. `status` then warns only in the last quarter of their lifetime.",
+    )
     endpoint: OneLine = Field(
         "",
         max_length=256,

@@ -2,7 +2,7 @@
 
 import asyncio
 from dataclasses import replace
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -11,11 +11,16 @@ import pytest
 
 from failover.authority import new_authority, pem_of
 from failover.cli.controller_process import _expiring_certificates
+from failover.cli.directories import Place
+from failover.cli.users import add_user
+from failover.controller.watches.gap_causes import expiring_credentials
 from failover.lab.fakes.store import InMemoryStore
 from failover.lab.virtual import START, VirtualClock, run_virtual
 from failover.model.user import Role, User
+from failover.policy import load
 from failover.status.conditions import conditions_of
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
+from tests.policy.manifests.web import web_at
 from tests.support.fake_fleet import FakeFleet
 from tests.support.policies import policy
 
@@ -79,3 +84,36 @@ def test_the_ca_of_a_single_controller_warns_and_then_pages(
     around: Any = SimpleNamespace(store=None, certificate=None, member_certificate=None, authority=file)
     found = _expiring_certificates(around, certificate.not_valid_after_utc - timedelta(days=days_left))
     assert [one.pages for one in found] == pages
+
+
+def test_a_30_day_token_warns_in_its_last_week_even_after_a_rotation(tmp_path: Path) -> None:
+    now, place = datetime.now(UTC), Place(state=tmp_path / "state", policies=web_at(tmp_path))
+    for expires in ((now + timedelta(days=30)).isoformat(), ""):
+        add_user(
+            place,
+            "brief",
+            role=Role.VIEWER,
+            controllers=["https://east.example.test:7443"],
+            ca_file=None,
+            applications=[],
+            expires=expires,
+            rotate=not expires,
+            out=tmp_path / f"{len(expires)}.config",
+        )
+        loaded = load(tmp_path).policy
+        warned = [
+            day
+            for day in range(30)
+            for one in expiring_credentials(loaded, now + timedelta(days=day))
+            if one.subject == "brief"
+        ]
+        assert warned == list(range(23, 30))
+
+
+@pytest.mark.parametrize(
+    ("age", "left", "severities"), [(0, 12, set()), (23, 7, {"warn"}), (6, 1, {"page"}), (-40, 30, {"warn"})]
+)
+def test_short_lived_credentials_of_a_zone_warn_late(age: int, left: int, severities: set[str]) -> None:
+    issued, until = (str((START + timedelta(days=days)).date()) for days in (-age, left))
+    zone = replace(policy().zones[0], credentials_expire=until, credentials_issued=issued)
+    assert {severity for _, severity, _ in conditions_with(zones=(zone,))} == severities

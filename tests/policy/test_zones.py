@@ -76,6 +76,7 @@ def test_one_zone_at_three_providers_is_each_name_three_times(tmp_path: Path) ->
         ({**ROUTE53, "tsigKeyFile": "tsig.key"}, "does not apply to route53"),
         ({**ROUTE53, "endpoint": "http://198.51.100.1:4566"}, "must be an https URL"),
         ({**ROUTE53, "endpoint": "nonsense"}, "must be an https URL"),
+        ({**ROUTE53, "credentialsIssued": "May"}, "YYYY-MM-DD"),
         ({**ROUTE53, "credentialsExpire": "soon"}, "YYYY-MM-DD"),
         ({**ROUTE53, "patience": "5s"}, "must be between 30s and 1h"),
         ({**ROUTE53, "timeout": "31s"}, "must be between 100ms and 30s"),

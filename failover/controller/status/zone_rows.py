@@ -36,7 +36,7 @@ def _zone_row(
     zone: Zone, observed: ObservedFleet, drift: tuple[str, ...], warnings: tuple[str, ...], now: Now
 ) -> rows.ZoneRow:
     state, error = observed.zones.get(zone.name), observed.zone_errors.get(zone.name, "")
-    ends = expiry_warnings(zone.credentials_expire, now.wall.date())
+    ends = expiry_warnings(zone.credentials_expire, now.wall.date(), zone.credentials_issued)
     differing = observed.zone_health.differs_since.get(zone.name, {})
     row: rows.ZoneRow = {
         "name": zone.name,

@@ -6,13 +6,20 @@ that a health verdict already explains is omitted: a dead cluster is unreadable,
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from datetime import date, datetime
+from datetime import datetime
 from functools import lru_cache
 
 from failover.controller.state.context import Context
 from failover.controller.watches.cause import Cause
 from failover.health.sentences import duration
-from failover.model.expiry import PAGES_BEFORE, ExpiryStage, expiry_stage, expiry_warnings
+from failover.model.expiry import (
+    PAGES_BEFORE,
+    ExpiryStage,
+    dated_expiry_stage,
+    expiry_stage,
+    expiry_warnings,
+    lifetime,
+)
 from failover.model.ids import ApplicationName, ClusterName, RegionName, Subject, VantageName
 from failover.model.inventory import lacks_permission
 from failover.model.policy import FenceMode, Policy, VantageEntry
@@ -405,7 +412,7 @@ def expiring_credentials(policy: Policy, now: datetime) -> Iterator[Cause]:
     for user in policy.users:
         if (
             user.expires is not None
-            and expiry_stage(left := user.expires - now)
+            and expiry_stage(left := user.expires - now, lifetime(user.issued, user.expires))
             and -left < WARN_AFTER_EXPIRY
         ):
             ends = "expired" if user.has_expired(now) else "expires"
@@ -416,7 +423,7 @@ def expiring_credentials(policy: Policy, now: datetime) -> Iterator[Cause]:
                 remedy="Set a later `expires` in that User, or remove the User, and push the policy.",
             )
     for zone in (one for one in policy.zones if one.credentials_expire):
-        if level := expiry_stage(date.fromisoformat(zone.credentials_expire) - now.date()):
+        if level := dated_expiry_stage(zone.credentials_expire, now.date(), zone.credentials_issued):
             yield Cause(
                 code="zone-credentials-end",
                 subject=zone.name,

@@ -84,13 +84,12 @@ def _check_zone(item: Parsed) -> Iterator[Problem]:
     if 0 < len(spec.cluster_endpoints) < ARC_ENDPOINTS:
         sentence = "lists fewer than the ARC cluster's five endpoints: list all five, because any of them may be down in an incident"
         yield item.marked.problem(("spec", "clusterEndpoints"), sentence, warning=True)
-    if spec.credentials_expire:
+    dates = {"credentialsExpire": spec.credentials_expire, "credentialsIssued": spec.credentials_issued}
+    for field in filter(dates.get, dates):
         try:
-            date.fromisoformat(spec.credentials_expire)
+            date.fromisoformat(dates[field])
         except ValueError:
-            yield item.marked.problem(
-                ("spec", "credentialsExpire"), "must be a date in the format YYYY-MM-DD"
-            )
+            yield item.marked.problem(("spec", field), "must be a date in the format YYYY-MM-DD")
 
 
 def _check_provider_fields(item: Parsed) -> Iterator[Problem]:
