@@ -337,11 +337,35 @@ def test_a_new_leader_does_not_call_an_outage_that_it_has_not_judged_a_false_ala
         await fleet.until(lambda: runs(fleet), seconds=MINUTE, step=0.005)
         await fleet.crash()
         await fleet.clock.sleep(MINUTE)
-        fleet.boot()
+        context = fleet.boot().context
+        await fleet.until(lambda: runs(fleet) and context.judgement.warm_up is None, seconds=MINUTE, step=0.1)
+        await fleet.until(
+            lambda: wanted(fleet) == [6, 9, 9], seconds=0.5, step=0.1
+        )  # only the warm-up delays it
         await fleet.until(lambda: ready_elsewhere(fleet) == 18, seconds=3 * MINUTE, step=1)
         abort = runs(fleet)[0].abort
         assert abort is not None
         assert "warming up" in abort.reason
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_replicas_in_a_cluster_that_is_down_at_the_cleanup_go_when_it_is_back() -> None:
+    async def story() -> None:
+        fleet = await a_fleet(timing=replace(BALANCED, confirm_s=300.0))
+        controller = fleet.controller
+        assert controller is not None
+        await controller.command({"verb": "cordon", "target": "region/west", "actor": ADA, "reason": "full"})
+        fleet.kill_cluster("north-1")
+        await fleet.until(lambda: wanted(fleet) == [6, 12, 6], seconds=30)
+        fleet.revive_cluster("north-1")
+        await controller.command({"verb": "cordon", "target": "region/north", "actor": ADA, "reason": "full"})
+        await fleet.clock.sleep(9 * MINUTE)
+        fleet.kill_cluster("south-1")
+        await fleet.clock.sleep(3 * MINUTE)
+        fleet.revive_cluster("south-1")
+        await fleet.until(lambda: wanted(fleet) == [6, 6, 6], seconds=12 * MINUTE, step=5)
         await fleet.stop()
 
     run_virtual(story())

@@ -84,7 +84,8 @@ class PreScalingJob(AutomationJob[SuspectedLoss]):
             if found is None:
                 continue
             self._suspected[region] = found
-            if self.attempts.allows(found, now):
+            # An attempt during the warm-up would fail, and its pause would outlast the warm-up.
+            if context.judgement.warm_up is None and self.attempts.allows(found, now):
                 return found
         return None
 

@@ -175,10 +175,16 @@ def _plan_scale_down(fleet: FleetView, application: Application, *, drilled: boo
         for name in target.goal.keys() - published:
             if not target.replicas.at(name).resting and may_change(fleet, name):
                 target.goal[name] = 0
+    # A lost cluster has no target. Unless the application has left it, no failback removes its replicas either.
+    lost = [
+        name
+        for name in application.clusters
+        if fleet.kind(name).no_longer_serves and (name, application.name) not in fleet.snapshot.away
+    ]
     unreachable = {
         name
         for one in targets.values()
-        for name in one.goal
+        for name in (*one.goal, *lost)
         if fleet.spare(name, one.ref) or one.replicas.at(name).limits
         if not may_change(fleet, name) or fleet.kind(name) not in (VerdictKind.HEALTHY, VerdictKind.DEGRADED)
     }
