@@ -7,7 +7,6 @@ is emptied after the old TTL. A group is a set of workloads that must run in the
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
-from math import ceil
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
@@ -17,10 +16,12 @@ from failover.model.reasons import Refusal
 from failover.model.steps import Step
 from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
+from failover.planner.clients.delisted import delisted_clusters, takeover_replicas
+from failover.planner.clients.load import client_load, least_replicas
+from failover.planner.clients.minimums import raise_to_minimums, within_maximums
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
-from failover.planner.desired.overload import loads_of, needed_replicas
+from failover.planner.desired.overload import loads_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, replica_requests
 from failover.planner.placement.adapter import problem_of
@@ -144,9 +145,8 @@ def _all_changes(
         for case in _placement_requests(opened, one, targets)
     ]
     changes = _solve_shifts(opened, cases, free, targets, moves - opening.moves) if cases else {}
-    for case in cases if "capacity-floor" not in fleet.request.overrides else ():
-        if found := changes.get(case.application.name):
-            changes[case.application.name] = _keep_needed_replicas(opened, case, found)
+    if "capacity-floor" not in fleet.request.overrides:
+        changes = _fit_to_clients(opened, cases, changes, free, moves - opening.moves)
     by_engine = {(one.cluster, one.workload.ref): one for found in changes.values() for one in found}
     after = opening.replicas | {key: one.after for key, one in by_engine.items()}
     for cluster, ref in sorted(fleet.keep_one, key=str):
@@ -163,24 +163,50 @@ def _all_changes(
     return changes
 
 
-def _keep_needed_replicas(
-    fleet: FleetView, case: PlacementRequest, changes: tuple[Shift, ...]
-) -> tuple[Shift, ...]:
-    """Keeps the replicas that each cluster needs for its share of the traffic. The clusters that would grow most get fewer
-    instead.
-    """
-    rows = {one.cluster: one for one in changes if one.workload.ref == case.workload.ref}
-    if all(one.more >= 0 for one in rows.values()):
-        return changes
-    for name, least in sorted(_least_for_clients(fleet, case, rows).items()):
-        while (
-            0 < rows[name].after < least and (most := max(rows.values(), key=lambda one: one.more)).more > 0
-        ):
-            for one in (replace(rows[name], after=rows[name].after + 1), replace(most, after=most.after - 1)):
-                rows[one.cluster] = replace(
-                    one, reason=_traffic_share_reason(one), rule="capacity-floor", would_change=""
-                )
-    return tuple(rows[one.cluster] if one.workload.ref == case.workload.ref else one for one in changes)
+def _fit_to_clients(
+    fleet: FleetView,
+    cases: Sequence[PlacementRequest],
+    changes: Mapping[ApplicationName, tuple[Shift, ...]],
+    free: FreeCapacity,
+    moves: int,
+) -> dict[ApplicationName, tuple[Shift, ...]]:
+    """Corrects the engine's counts, so that each cluster keeps or gets the replicas for its share of the traffic."""
+    shifts = {(one.cluster, one.workload.ref): one for found in changes.values() for one in found}
+    for one in shifts.values():
+        _reserve(free, one, one.more)
+        moves -= max(0, one.more)
+    for case in cases:
+        ref = case.workload.ref
+        rows = {one.cluster: one for one in changes.get(case.application.name, ()) if one.workload.ref == ref}
+        least, kept = _least_for_clients(fleet, case, rows)
+        after = {name: one.after for name, one in rows.items()}
+        for name in sorted(kept):  # the clusters that would grow most get fewer instead
+            while 0 < after[name] < kept[name]:
+                most = max(rows, key=lambda other: after[other] - rows[other].state.wanted)
+                if after[most] <= rows[most].state.wanted:
+                    break
+                after[name], after[most], moves = after[name] + 1, after[most] - 1, moves + 1
+        for name, count in least.items():
+            fits = _reserve(free, rows[name], count - after[name]) if name in case.candidates else 0
+            least[name] = min(max(count, kept[name]), after[name] + fits)
+        for name, count in raise_to_minimums(case.workload, after, least, moves=moves).items():
+            moves -= max(0, count - after[name])
+            if count != rows[name].after:
+                one = replace(rows[name], after=count, rule="capacity-floor", would_change="")
+                shifts[name, ref] = replace(one, reason=_traffic_share_reason(one))
+    return {
+        name: tuple(shifts[one.cluster, one.workload.ref] for one in found) for name, found in changes.items()
+    }
+
+
+def _reserve(free: FreeCapacity, shift: Shift, replicas: int) -> int:
+    """Reserves capacity for as many of these replicas as fit, and returns that number."""
+    if replicas <= 0:
+        return 0
+    requests, rules = replica_requests(shift.workload, shift.state), shift.state.scheduling
+    fits = min(replicas, free.places(shift.cluster, requests, rules))
+    free.take(shift.cluster, requests, fits, rules)
+    return fits
 
 
 def _traffic_share_reason(change: Shift) -> str:
@@ -194,8 +220,8 @@ def _traffic_share_reason(change: Shift) -> str:
 
 def _least_for_clients(
     fleet: FleetView, case: PlacementRequest, rows: Mapping[ClusterName, Shift]
-) -> dict[ClusterName, int]:
-    """The replicas that each cluster keeps, so that `status` does not find it overloaded afterwards.
+) -> tuple[dict[ClusterName, int], dict[ClusterName, int]]:
+    """Returns the replicas below which each cluster is overloaded afterwards, and how many of its running replicas it keeps.
 
     For example, two clusters with 6 replicas each get half of the clients each. Weights of 5 and 1 leave them 8 and 4, not 10 and 2.
     """
@@ -203,14 +229,17 @@ def _least_for_clients(
     running = {name: one.state.wanted for name, one in rows.items()}
     now = service(clients, need_of(fleet, application, case.workload), running, floor=application.floor)
     if not now.needed:
-        return {}
+        return {}, {}
     shares = clients.baseline_shares({name: one.after for name, one in rows.items()})
-    usual = {**now.ready, **fleet.snapshot.usual.get((application.name, case.workload.ref), {})}
-    afterwards = needed_replicas(sum(now.needed.values(), Fraction()), usual, shares, shares)
-    return {
+    for name in delisted_clusters(fleet, application, case.workload) & now.shares.keys() & rows.keys():
+        shares[name] = now.shares[name]
+    load = client_load(fleet, application, case.workload)
+    least = {name: least_replicas(share * load) for name, share in shares.items()}
+    takeover = takeover_replicas(fleet, application, case.workload, shares)
+    return within_maximums(case.workload, least), {
         name: count
-        if count < MIN_READY_SHARE * now.needed.get(name, 0)
-        else min(count, ceil(MIN_READY_SHARE * afterwards.get(name, 0)))
+        if count < least_replicas(now.needed.get(name, Fraction()))
+        else min(count, max(least.get(name, 0), takeover.get(name, 0)))
         for name, count in running.items()
     }
 

@@ -303,7 +303,7 @@ def test_a_single_writer_that_was_scaled_while_it_was_away_stays_in_its_original
     assert (running(stage), differences(stage)) == ({home: 1}, [])
 
 
-@pytest.mark.parametrize(("clusters", "in_west"), [(THREE, 4), ((EAST, WEST), 8)])
+@pytest.mark.parametrize(("clusters", "in_west"), [(THREE, 6), ((EAST, WEST), 8)])
 def test_the_failback_of_an_unlisted_cluster_keeps_the_replicas_that_its_clients_need(
     clusters: tuple[ClusterName, ...], in_west: int
 ) -> None:

@@ -145,10 +145,10 @@ def test_a_sync_keeps_an_unlisted_address_that_serves_while_a_dead_one_stays() -
 
 def test_a_sync_keeps_unlisted_addresses_while_the_others_have_too_few_replicas_for_all_clients() -> None:
     world = World(applications=[application(dns=(dns(clusters=(WEST,)),), floor=60)])
-    made = world.plan(RunKind.SYNC, by_person=True)
+    made = world.hold(WEST, state(ref(), 6), room=2).plan(RunKind.SYNC, by_person=True)
     (refusal,) = made.applications[0].held_back
     assert (made.steps, refusal.code) == ((), "capacity-floor")
-    assert re.search(r"6 replicas of deployment/shop/web \D*needs 18", refusal.sentence)
+    assert re.search(r"8 replicas of deployment/shop/web\D*needs 18", refusal.sentence)
     assert published(world.plan(RunKind.SYNC, by_person=True, overrides=("capacity-floor",))) == [WEST]
     assert published(world.hold(WEST, state(ref(), 24)).plan(RunKind.SYNC, by_person=True)) == [WEST]
 

@@ -44,11 +44,12 @@ def unreadable_zones(context: Context, drain: Run) -> list[Leftover]:
 
 
 def _extra_replicas(context: Context, drain: Run) -> Iterator[Leftover]:
-    grown = {(step.cluster, step.workload) for step in drain.plan.scales if step.after > step.before}
+    scales = (step for step in reversed(drain.plan.scales) if step.after > step.before)
+    before = {(step.cluster, step.workload): step.before for step in scales}
     applications = [one for one in context.policy.applications if one.name in drain.applications]
     spares = spare_replicas(context.history.moves, applications, context.observed.inventories, context.now())
     for (cluster, workload), spare in spares.items():
-        if (cluster, workload) in grown:
+        if spare.after > before.get((cluster, workload), spare.after):
             yield (
                 spare.application,
                 f"{cluster} still has {counted(spare.replicas, 'extra replica')} of {workload}",

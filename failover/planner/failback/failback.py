@@ -17,6 +17,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
+from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import need_during_drain, service
 from failover.planner.desired.names import AfterPlan, duties_of, serving_workloads
@@ -44,8 +45,8 @@ from failover.planner.target.replica_targets import (
     shrink_targets,
     undersized_clusters,
 )
-from failover.planner.target.shares import prescale_autoscaled
-from failover.planner.target.target import Target, Targets
+from failover.planner.target.shares import prescale_autoscaled, replace_delisted
+from failover.planner.target.target import Target, Targets, takeover_of
 from failover.planner.target.writers import other_writer_clusters, writer_failback_clusters
 from failover.planner.together.groups import published_in
 
@@ -79,6 +80,7 @@ def plan_failback(
     if not fleet.sources:
         reached = clusters_with_clients(fleet, application, duties_after(fleet, application, growth.targets))
         prescale_autoscaled(fleet, application, growth.targets, reached, free_capacity)
+        replace_delisted(fleet, application, growth.targets, reached, free_capacity)
     growing = {one.cluster for one in _changes(fleet, growth.targets) if one.added > 0}
     renewal = plan_version_update(
         fleet, application, fleet.sources or _clusters_to_sync(fleet, application), growing
@@ -250,7 +252,14 @@ def _describe_shortfall(
             f"clients would reach only {found.capacity} of the {found.demand} replicas of {target.ref} "
             f"that they need, below the policy's minimum of {floor} % (`floor`)"
         )
-    # The floor asks for no more replicas than the others ever ran, but they get all the clients.
+    wanted = takeover_of(fleet, application, target, published_in(fleet, application, ramp.net))
+    for name, count in sorted(wanted.items()):
+        if not keeps_floor(ready=target.goal[name], demand=count, floor=floor):
+            return (
+                f"cluster {name} can run only {target.goal[name]} replicas of {target.ref}, but its traffic needs "
+                f"{count}, and the policy's `floor` requires {floor} % of them"
+            )
+    # A low floor does not permit an overload.
     need = need_during_drain(now, need, leaving)
     ready = {
         name: state.ready for name in target.goal if (state := fleet.state(name, target.ref)) is not None

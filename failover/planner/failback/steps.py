@@ -7,7 +7,7 @@ version update of outdated clusters, and `ramp` the staged DNS changes.
 
 from collections.abc import Collection, Iterable
 
-from failover.model.ids import StepId
+from failover.model.ids import ClusterName, StepId
 from failover.model.policy import Application
 from failover.model.steps import Step
 from failover.planner.desired.versions import VersionUpdate, version_update_steps
@@ -33,7 +33,8 @@ def failback_steps(
     )
     grow = build.grow(row for target in replicated for row in _additions(fleet, target))
     beside = published_in(fleet, application) - fleet.sources if fleet.sources else frozenset()
-    awaited = _replicas_to_await(fleet, application, replicated)
+    joining = published_in(fleet, application, ramp.net) - published_in(fleet, application)
+    awaited = _replicas_to_await(fleet, application, replicated, joining)
     ready = _wait_for_originals(
         build, "many-home", (row for row in awaited if row[0] not in beside), ids(grow)
     )
@@ -96,10 +97,13 @@ def _writer_scale_downs(fleet: FleetView, writer: Target) -> list[Resize]:
 
 
 def _replicas_to_await(
-    fleet: FleetView, application: Application, targets: Collection[Target]
+    fleet: FleetView,
+    application: Application,
+    targets: Collection[Target],
+    joining: Collection[ClusterName] = (),
 ) -> list[ReadyTarget]:
     """Return the replica counts that must be ready in the clusters that return, scale up, or follow a new database primary into
-    DNS.
+    DNS. Any other cluster `joining` DNS is awaited if its replicas are still starting.
     """
     found = []
     for target in targets:
@@ -110,6 +114,9 @@ def _replicas_to_await(
             joins = fleet.gets_writer(application, name) and name not in published_in(fleet, application)
             if number and (name in fleet.sources or grows or joins):
                 found.append((name, target.ref, number))
+            elif name in joining and (state := fleet.state(name, target.ref)) is not None:
+                able = min(number, state.wanted - target.stuck.get(name, 0))
+                found += [(name, target.ref, able)] if state.ready < able else []
     return found
 
 

@@ -16,6 +16,7 @@ from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.resources import Resources
 from failover.model.suspensions import why_not_adaptive
 from failover.model.values import replace, value_type
+from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.lone_workloads import lone_workloads
@@ -219,7 +220,10 @@ def _placement_request(
     targets: Eligibility,
     without_traffic: frozenset[ClusterName],
 ) -> PlacementRequest:
-    loss = measure_loss(fleet, application, workload, without_traffic)
+    idle = delisted_clusters(fleet, application, workload).difference(
+        clients_in(fleet, application).shares({})
+    )
+    loss = measure_loss(fleet, application, workload, without_traffic | idle)
     single = is_single_writer(fleet, workload)
     notes: dict[str, None] = {}
     found = candidates(fleet, application, workload, targets, notes) if loss.replicas else {}

@@ -23,6 +23,8 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep, Step, WaitReadyStep
 from failover.model.text import counted, join_abbreviated
+from failover.planner.clients.delisted import takeover_replicas
+from failover.planner.clients.floor import keeps_floor
 from failover.planner.desired.names import AfterPlan, duties_of
 from failover.planner.desired.versions import with_newer_version
 from failover.planner.fleet_view import FleetView
@@ -207,6 +209,13 @@ def _plan_dns_changes(
         name for item in divisions for name, count in item.after.items() if item.before[name] and not count
     }
     departed = fleet.entries.keys() - {cluster for name in application.dns for cluster in name.clusters}
+    staying = {name for (name, _), count in after.items() if count} - departed
+    if any(
+        not keeps_floor(ready=after.get((name, one.ref), 0), demand=count, floor=application.floor)
+        for one in application.workloads
+        for name, count in takeover_replicas(fleet, application, one, staying).items()
+    ):  # a `sync` adds the replicas for their clients first
+        departed = {name for name in departed if name not in application.clusters or not fleet.carries(name)}
     return plan_ramp(fleet, application, duties, emptied | departed)
 
 

@@ -17,6 +17,7 @@ from failover.model.policy import Application, PlacementRule, Workload, Workload
 from failover.model.service import ServiceReader
 from failover.model.text import join_abbreviated
 from failover.model.values import replace
+from failover.planner.clients.delisted import takeover_replicas
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
@@ -384,6 +385,8 @@ def _final_division(
         return replace(item, after={**item.after, **capped})
     item = _without_idle_surplus(fleet, application, item, open_to, least=least)
     baseline = _baseline_to_restore(fleet, application, item)
+    takeover = takeover_replicas(fleet, application, item.workload, published_in(fleet, application))
+    baseline = {**baseline, **{name: max(count, baseline.get(name, 0)) for name, count in takeover.items()}}
     if waiting := _down_to_their_shares(item, open_to, baseline, least=least):
         return waiting
     if for_clients := _minimums_for_traffic(fleet, application, item):

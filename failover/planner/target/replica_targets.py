@@ -15,6 +15,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.values import value_type
+from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.desired.names import AfterPlan, Duties, TrafficDuty, duties_of
@@ -24,7 +25,7 @@ from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.target.late_starts import refuse_undelivered
 from failover.planner.target.missing import move_stuck, place_missing
 from failover.planner.target.reverted import restore_reverted
-from failover.planner.target.shares import scale_to_client_share, service_of, unlisted_but_needed
+from failover.planner.target.shares import replace_delisted, scale_to_client_share, service_of
 from failover.planner.target.target import (
     Target,
     Targets,
@@ -68,6 +69,12 @@ def grow_targets(fleet: FleetView, application: Application, capacity: FleetCapa
         outlook = AfterPlan(replicas=replicas_after(fleet, targets), returning=failback_clusters(fleet))
         reached = clusters_with_clients(fleet, application, duties_of(fleet, application, outlook))
         scale_to_client_share(fleet, application, targets, reached, capacity)
+    if delisted := {
+        name for one in application.workloads for name in delisted_clusters(fleet, application, one)
+    }:
+        reached = clusters_with_clients(fleet, application, duties_after(fleet, application, targets))
+        reached |= delisted & published_in(fleet, application)
+        replace_delisted(fleet, application, targets, reached, capacity)
     undelivered = refuse_undelivered(fleet, application, targets)
     return GrownTargets(targets=targets, refusal=undelivered or incomplete or writers or crowded)
 
@@ -147,9 +154,8 @@ def shrink_targets(
         for name, goal in one.goal.items()
     ):
         return targets
-    expecting = clients_in(fleet, application).normally_published
+    idle = clients_in(fleet, application).normally_published.difference(reached)
     for target in targets.values():
-        idle = (expecting | unlisted_but_needed(fleet, application, target)).difference(reached)
         if target.counted or fleet.request.run_kind is not RunKind.SYNC:
             follows = idle and need_of(fleet, application, target.workload).follows_names
             remove_replacements(fleet, application, target, reached, idle if follows else (), making_room)

@@ -13,12 +13,11 @@ from failover.model.ids import ClusterName
 from failover.model.policy import Application
 from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import Service, service_at
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import candidates
 from failover.planner.target.fleet_capacity import FleetCapacity
-from failover.planner.target.target import Target, Targets, failback_clusters
+from failover.planner.target.target import Target, Targets, failback_clusters, takeover_of
 from failover.planner.together.groups import published_in
 
 
@@ -36,25 +35,36 @@ def service_of(
     )
 
 
-def unlisted_but_needed(fleet: FleetView, application: Application, target: Target) -> frozenset[ClusterName]:
-    """Returns the clusters that served clients until the policy removed them from DNS, if the others cannot carry those clients.
-
-    The replacement replicas for such a cluster stay after its failback, because no client returns to it.
+def replace_delisted(
+    fleet: FleetView,
+    application: Application,
+    targets: Targets,
+    reached: Collection[ClusterName],
+    capacity: FleetCapacity,
+) -> None:
+    """Adds replicas for the clients of clusters that the policy has taken out of DNS. Once those clients have moved, a count that a
+    person sets stays.
     """
-    clients, usual = (
-        clients_in(fleet, application),
-        fleet.snapshot.usual.get((application.name, target.ref), {}),
-    )
-    if not clients.known or not (
-        unlisted := frozenset(usual) - clients.listed - published_in(fleet, application)
-    ):
-        return frozenset()
-    listed = sum(count for name, count in target.replicas.resting.items() if name in clients.listed)
-    return (
-        unlisted
-        if listed < MIN_READY_SHARE * min(sum(usual.values()), target.replicas.total)
-        else frozenset()
-    )
+    for target in targets.values() if application.name not in fleet.unproven else ():
+        wanted = takeover_of(fleet, application, target, reached)
+        if not wanted or not (target.counted or failback_clusters(fleet)):
+            continue
+        moving = published_in(fleet, application).difference(reached)
+        able = candidates(fleet, application, target.workload, capacity.refusals, {})
+        for rule in target.workload.placement:
+            name, state = rule.cluster, fleet.state(rule.cluster, target.ref)
+            if state is None or name not in wanted or not (name in able or name in failback_clusters(fleet)):
+                continue
+            row = target.replicas.at(name)
+            if name in target.stuck or (row.waived and not moving):
+                continue
+            limits = (rule.max_replicas, state.autoscaler.max_replicas if state.autoscaler else None)
+            more = min(one for one in (wanted[name], *limits) if one is not None) - target.goal[name]
+            if more > 0:
+                fits = min(more, capacity.unclaimed_places(name, target.workload, state))
+                target.goal[name] += capacity.take(name, target.workload, state, fits)
+                if state.autoscaler is not None and not row.added:  # its minimum is raised for this run only
+                    target.replicas = target.replicas.with_baseline({name: target.goal[name]})
 
 
 def scale_to_client_share(

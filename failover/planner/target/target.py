@@ -6,6 +6,7 @@ clients. `homes` are the clusters being failed back to.
 """
 
 import heapq
+from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from math import ceil
@@ -14,7 +15,9 @@ from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.values import replace
+from failover.planner.clients.delisted import delisted_clusters, takeover_replicas
 from failover.planner.clients.floor import floor_replicas
+from failover.planner.clients.minimums import raise_to_minimums, usual_minimums
 from failover.planner.clients.needs import clients_in
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.desired.names import has_current_inventory
@@ -111,7 +114,7 @@ def current_targets(fleet: FleetView, application: Application, homes: frozenset
             else {}
         )
         found[ref] = Target(
-            replicas=item,
+            replicas=_fitted_to_clients(fleet, application, item) if item.derived else item,
             absent=absent,
             goal={name: item.at(name).current for name in sorted(placed - absent)},
             single=is_single_writer(fleet, item.workload),
@@ -119,6 +122,16 @@ def current_targets(fleet: FleetView, application: Application, homes: frozenset
             stuck={name: replicas_in(rows) for name, rows in stuck.items() if name not in absent},
         )
     return found
+
+
+def _fitted_to_clients(
+    fleet: FleetView, application: Application, item: WorkloadReplicas
+) -> WorkloadReplicas:
+    """Corrects a baseline that was divided by weights, so that each cluster keeps what its clients need. A person's count stays."""
+    if not (least := usual_minimums(fleet, application, item.workload, item.resting)):
+        return item
+    counts = {name: one.resting for name, one in item.clusters.items() if not one.by_person}
+    return item.with_baseline(raise_to_minimums(item.workload, counts, least, moves=item.total))
 
 
 def restore_baseline(
@@ -182,6 +195,21 @@ def may_grow(
     return cluster in candidates(fleet, application, target.workload, capacity.refusals, {})
 
 
+def takeover_of(
+    fleet: FleetView, application: Application, target: Target, reached: Collection[ClusterName]
+) -> Mapping[ClusterName, int]:
+    """The target's `takeover_replicas`. A cluster without baseline replicas takes a share only while it stands in for a lost one."""
+    if target.single or not (delisted := delisted_clusters(fleet, application, target.workload)):
+        return {}
+    staying = [
+        name
+        for name in reached
+        if name in delisted
+        or (target.goal.get(name) and (target.replicas.at(name).resting or target.has_absent_baseline))
+    ]
+    return takeover_replicas(fleet, application, target.workload, staying)
+
+
 def remove_replacements(
     fleet: FleetView,
     application: Application,
@@ -224,8 +252,10 @@ def remove_replacements(
         # The others carry all clients, so only replicas that a failback brings back make any unneeded.
         excess = serving - rows.total if fleet.returns else 0
     weights = client_weights(fleet, application, target)
-    excess = _empty_extra_clusters(target, raised, excess, reached)
-    _remove_replicas(target, raised, excess, weights)
+    kept = Counter(takeover_of(fleet, application, target, reached))
+    kept |= Counter(usual_minimums(fleet, application, target.workload, rows.resting))
+    excess = _empty_extra_clusters(target, [name for name in raised if name not in kept], excess, reached)
+    _remove_replicas(target, raised, excess, weights, kept)
     if making_capacity:
         least = (
             0
@@ -238,6 +268,7 @@ def remove_replacements(
             [name for name in raised if name in making_capacity],
             min(spare, sum(target.no_room.values())),
             weights,
+            kept,
         )
 
 
@@ -275,10 +306,14 @@ def _empty_extra_clusters(
 
 
 def _remove_replicas(
-    target: Target, clusters: Collection[ClusterName], replicas: int, weights: Mapping[ClusterName, float]
+    target: Target,
+    clusters: Collection[ClusterName],
+    replicas: int,
+    weights: Mapping[ClusterName, float],
+    kept: Mapping[ClusterName, int],
 ) -> None:
     """Lowers the goal by up to `replicas`, always in the cluster with the most replicas for its weight, and never below a
-    baseline.
+    baseline or the count to be `kept`.
     """
     goal = target.goal
 
@@ -288,6 +323,6 @@ def _remove_replicas(
     turns = sorted(map(turn, clusters))
     while turns and replicas > 0:
         name = heapq.heappop(turns)[1]
-        if goal[name] > target.replicas.at(name).resting:
+        if goal[name] > max(target.replicas.at(name).resting, kept.get(name, 0)):
             goal[name], replicas = goal[name] - 1, replicas - 1
             heapq.heappush(turns, turn(name))

@@ -1,0 +1,65 @@
+"""Keeps a new division of replicas from overloading a cluster: placement weights do not know where DNS sends the clients."""
+
+from collections.abc import Mapping
+from fractions import Fraction
+
+from failover.model.ids import ClusterName
+from failover.model.policy import Application, Workload
+from failover.planner.clients.load import least_replicas, proven_load
+from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.fleet_view import FleetView
+
+Counts = Mapping[ClusterName, int]
+
+
+def usual_minimums(
+    fleet: FleetView, application: Application, workload: Workload, baseline: Counts
+) -> Counts:
+    """The fewest replicas that carry each cluster's usual clients, if some cluster's baseline has fallen below its usual replicas.
+
+    A lower total in the manifests says that there are fewer clients.
+    """
+    usual = fleet.snapshot.usual.get((application.name, workload.ref), {})
+    if not any(0 < baseline.get(name, 0) < count for name, count in usual.items()):
+        return {}
+    clients, need = clients_in(fleet, application), need_of(fleet, application, workload, resting=baseline)
+    if need.autoscaled or need.each or not (need.follows_names and clients.known):
+        return {}
+    shares = clients.baseline_shares(baseline)
+    load = proven_load(usual, shares)
+    if workload.released is not None and workload.released.replicas is not None:
+        load = min(load, Fraction(workload.released.replicas))
+    found = {name: min(usual.get(name, 0), least_replicas(share * load)) for name, share in shares.items()}
+    return within_maximums(workload, found)
+
+
+def within_maximums(workload: Workload, counts: Counts) -> dict[ClusterName, int]:
+    """The counts of the placement's clusters, each at most its `max`."""
+    return {
+        rule.cluster: count if rule.max_replicas is None else min(count, rule.max_replicas)
+        for rule in workload.placement
+        if (count := counts.get(rule.cluster))
+    }
+
+
+def raise_to_minimums(
+    workload: Workload, counts: Counts, least: Counts, *, moves: int
+) -> dict[ClusterName, int]:
+    """Moves up to `moves` replicas to the clusters below their `least`, from those furthest above theirs.
+
+    No cluster is opened, emptied, or taken below the placement's `min`.
+    """
+    found = dict(counts)
+    kept = {
+        rule.cluster: max(1, rule.min_replicas, least.get(rule.cluster, 0))
+        for rule in workload.placement
+        if counts.get(rule.cluster)
+    }
+    for _ in range(moves):
+        short = [name for name in kept if found[name] < least.get(name, 0)]
+        spare = [name for name in kept if found[name] > kept[name]]
+        if not (short and spare):
+            break
+        found[min(short, key=lambda name: found[name] / least[name])] += 1
+        found[max(spare, key=lambda name: found[name] - kept[name])] -= 1
+    return found
