@@ -129,6 +129,7 @@ class BeforeAndAfter:
     * `divided_anew`: workloads whose replicas may rightly be spread differently now, for example after a rebalance. Only their
     total is compared.
     * `unlisted`: (application, cluster) pairs that people have taken out of a DNS name.
+    * `takeover`: by workload and cluster, the further replicas that the clients of those clusters need.
     * `together`: workloads of which a cluster must run all or none.
     * `lost_writes`: how many acknowledged writes the database's primary lacks.
     """
@@ -138,6 +139,7 @@ class BeforeAndAfter:
     set_by_others: frozenset[tuple[str, str, int]] = frozenset()
     divided_anew: frozenset[str] = frozenset()
     unlisted: frozenset[tuple[str, str]] = frozenset()
+    takeover: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     together: frozenset[str] = frozenset()
     lost_writes: int = 0
 

@@ -219,6 +219,7 @@ def _replica_mismatches(ending: BeforeAndAfter) -> Iterator[str]:
         for name in _clusters_scaled_by_others(ending) if workload in ending.together else ():
             if (before.get(name), after.get(name)) == (0, 1):
                 before[name] = 1
+        more = ending.takeover.get(workload, {})
         if any(one.limits for one in first.values()):  # the number is the autoscaler's
             limits = {name: one.limits for name, one in last.items() if one.limits != first[name].limits}
             if limits:
@@ -229,9 +230,9 @@ def _replica_mismatches(ending: BeforeAndAfter) -> Iterator[str]:
             same = all(bool(before[name]) == bool(after[name]) for name in first.keys() - theirs)
         elif workload in ending.divided_anew:
             scaled = any(one == workload for one, _, _ in ending.set_by_others)
-            same = scaled or sum(before.values()) == sum(after.values())
+            same = scaled or 0 <= sum(after.values()) - sum(before.values()) <= sum(more.values())
         else:
-            same = all(before[name] == after[name] for name in first.keys() - theirs)
+            same = all(0 <= after[name] - before[name] <= more.get(name, 0) for name in first.keys() - theirs)
         if not same:
             yield f"{workload} ends with the replica counts {after} instead of the initial {before}"
 

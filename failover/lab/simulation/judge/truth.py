@@ -7,6 +7,7 @@ here changes the fleet, so observing a simulation does not alter its log.
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from math import ceil
 
 from failover.lab.fakes.zone import Version
 from failover.lab.simulation.fleet import APEX, MAIN_WORKLOADS, ZONE
@@ -75,6 +76,18 @@ def demand_of(world: TrueState, application: str) -> float:
     shares = {name: share for name, share in usual_shares(world, application).items() if first.get(name)}
     carried = (world.behaviour.headroom * first[name] / share for name, share in shares.items() if share)
     return min([sum(first[name] for name in shares), *carried])
+
+
+def takeover_of(world: TrueState, ref: WorkloadRef) -> dict[str, int]:
+    """The further replicas that each cluster may run, for the clients of a cluster that people have taken out of the DNS name."""
+    for application, left in world.unnamed:
+        main = MAIN_WORKLOADS[application]
+        shares = shares_of(world, application, [world.zones[ZONE].current])
+        if left not in shares and (ref == main or {ref, main} <= set(world.parts)):
+            idle = max(world.wanted(left, ref), world.initial_replicas(left, ref))
+            others = sorted(shares.keys() & world.clusters.keys())
+            return {name: ceil(idle / len(others)) for name in others}
+    return {}
 
 
 def ready_of(world: TrueState, name: ClusterName, ref: WorkloadRef) -> int:

@@ -274,6 +274,7 @@ class Witness:
             set_by_others=set_by_others,
             divided_anew=frozenset(divided_anew),
             unlisted=frozenset((str(one), str(name)) for one, name in (*world.unnamed, *world.unplaced)),
+            takeover={ref.name: truth.takeover_of(world, ref) for ref in (WEB, API, *world.parts)},
             together=frozenset(
                 one.ref.name
                 for item in world.full_policy.applications

@@ -13,6 +13,7 @@ from itertools import product
 from failover.lab.simulation import trace
 from failover.lab.simulation.autoscalers import MANAGER
 from failover.lab.simulation.fleet import API, AUTOSCALER, BATCH, BOOKS, REPLICAS, STANDBY, WEB, WEIGHTED
+from failover.lab.simulation.judge.truth import takeover_of
 from failover.lab.simulation.manifest_folder import WEB_DEPLOYMENT
 from failover.lab.simulation.simulated_targets import RESTORED
 from failover.lab.simulation.world import SimulatedWorld
@@ -114,7 +115,11 @@ class RestingOracle(Oracle, ABC):
                     number,
                     *(found[name] if not number or lowered_by_tool or on_the_way or ref == BOOKS else ()),
                 }
-        return found
+        takeover = takeover_of(self.world, ref)
+        return {
+            name: {number + more for number in numbers for more in range(takeover.get(name, 0) + 1)}
+            for name, numbers in found.items()
+        }
 
     def _looks_set_by_failover(self, name: ClusterName, ref: WorkloadRef, at: float, number: int) -> bool:
         """Whether a person set the number that failover had sent last, and the API server recorded no field manager for it."""

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Sequence
 from failover.kube.fence import DIGEST_ANNOTATION
 from failover.lab.simulation import trace
 from failover.lab.simulation.autoscalers import MANAGER
-from failover.lab.simulation.fleet import BATCH, LARGE_PER_NODE, MAIN_WORKLOADS, ZONE
+from failover.lab.simulation.fleet import BATCH, LARGE, LARGE_PER_NODE, MAIN_WORKLOADS, ZONE
 from failover.lab.simulation.manifest_folder import SETTINGS, TOKEN, WEB_DEPLOYMENT
 from failover.lab.simulation.simulated_targets import key_of
 from failover.lab.simulation.world import PERSON, SimulatedWorld
@@ -83,12 +83,23 @@ def _describe_drift(world: SimulatedWorld, left_out: Collection[ObjectRef]) -> I
             whole, found = whole - standbys, found & listed
         if outgrown := _over_capacity_clusters(world):
             whole, found = whole - (outgrown - found), found & listed
+        if any(
+            _is_full(world, name, world.demand(ref) / len(whole) - world.wanted(name, ref)) for name in whole
+        ):
+            found &= listed  # the clients of an unlisted cluster fit nowhere else
         if whole and found != whole:
             yield f"the DNS name of {application.name} points to the clusters {sorted(found)}, but should point to {sorted(whole)}"
     for one in (SETTINGS, TOKEN, WEB_DEPLOYMENT) if world.folder is not None else ():
         versions = {_version(world, name, one) for name in world.clusters} - {""}
         if len(versions) > 1 and one not in left_out:
             yield f"the clusters have {len(versions)} versions of object {one}, but should all have the same version"
+
+
+def _is_full(world: SimulatedWorld, name: ClusterName, more: float) -> bool:
+    """Whether the cluster lacks the capacity for this many further replicas."""
+    cluster = world.clusters[name]
+    large = sum(one.wanted for one in cluster.workloads.values() if one.requests == LARGE)
+    return BATCH in cluster.workloads and more > max(0, LARGE_PER_NODE * cluster.nodes - large)
 
 
 def _over_capacity_clusters(world: SimulatedWorld) -> set[ClusterName]:
