@@ -139,3 +139,16 @@ def test_replicas_that_were_starting_when_their_cluster_fell_silent_are_demand(
     )
     tracker.note(shop, inventories, NOTHING_MOVED, NOW)
     assert tracker.demands(shop, inventories, NOTHING_MOVED, NOW)[0].replicas == demand
+
+
+def test_a_shortage_of_days_lowers_the_demand_only_once_nothing_awaits_failback() -> None:
+    shop, tracker = policy(), DemandTracker()
+    inventories = four_ready_in_each_cluster(shop, WEB)
+    tracker.note(shop, inventories, NOTHING_MOVED, NOW)
+    one_ready = (WorkloadState(ref=WEB, exists=True, wanted=6, ready=1),)
+    short = {name: replace(one, workloads=one_ready) for name, one in inventories.items()}
+    moved = MovesAwaitingFailback(away=frozenset({("north-1", "shop")}))
+    for days, moves, expected in ((2, moved, 12), (4, moved, 12), (6, NOTHING_MOVED, 3)):
+        later = Now(mono=NOW.mono, wall=NOW.wall + timedelta(days=days))
+        tracker.note(shop, short, moves, later)
+        assert tracker.demands(shop, short, moves, later)[0].replicas == expected

@@ -1,6 +1,6 @@
 """A cluster with too few replicas for its clients pages, also while no cluster is lost. The twins are the witnesses."""
 
-from failover.controller.state.usual_replicas import OVERLOAD_MAX_S, UsualReplicas
+from failover.controller.state.usual_replicas import OVERLOAD_MAX_S, PROOF_S, UsualReplicas
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.records import RecordSet, RecordType
@@ -145,3 +145,10 @@ def test_the_usual_replicas_are_forgotten_after_a_day_of_overload() -> None:
     assert usual.replicas == {key: {west: 6}}
     usual.note({key: load}, {key}, OVERLOAD_MAX_S)
     assert not usual.replicas
+
+
+def test_replicas_that_imply_another_load_become_usual_once_they_have_lasted() -> None:
+    key, west, usual = (ApplicationName("shop"), WEB), ClusterName("west-1"), UsualReplicas()
+    for mono, count, expected in ((0, 5, 4), (1, 6, 4), (PROOF_S, 6, 4), (PROOF_S + 1, 6, 6)):
+        usual.note({key: Load(overloaded=(), usual={west: 4}, unproven={west: count})}, {key}, mono)
+        assert usual.replicas == {key: {west: expected}}

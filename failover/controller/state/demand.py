@@ -116,11 +116,15 @@ class DemandTracker:
             self._ready = ReadyTotals(policy, moves)
         self._ready.count(inventories)
         bucket, oldest = _bucket_of(now.wall), now.wall - DEMAND_WINDOW
+        moved = {application for _, application in moves.away}
         for key, total in self._ready.totals.items():
             peaks = self._peaks.setdefault(key, {})
             peaks[bucket] = max(peaks.get(bucket, 0), total)
             for old in [start for start in peaks if start < oldest]:
-                del peaks[old]
+                # A shortage that lasts a day while a cluster awaits failback does not prove fewer clients.
+                count = peaks.pop(old)
+                if key[0] in moved:
+                    peaks[bucket] = max(peaks[bucket], count)
 
     def demands(
         self,

@@ -12,6 +12,8 @@ from failover.planner.desired.overload import Load
 
 OVERLOAD_MAX_S = 24 * 3600.0
 """Replicas that have looked overloaded for this long become the usual ones, as the demand follows the last 24 hours too."""
+PROOF_S = 1800.0
+"""Replicas that imply another load become the usual ones after this long. An experiment or a mistake is undone sooner."""
 
 Key: TypeAlias = tuple[ApplicationName, WorkloadRef]
 
@@ -24,12 +26,13 @@ class UsualReplicas:
         self.has_new_workloads = False
         """Whether a workload was added since the last `dump`. The controller then saves at once."""
         self._overloaded_since: dict[Key, float] = {}
+        self._unproven: dict[Key, tuple[Mapping[ClusterName, int], float]] = {}
 
     def note(self, loads: Mapping[Key, Load], known: Collection[Key], mono: float) -> None:
         """Updates the usual replicas from `loads`. `known`: the policy's workloads. A workload with unknown load keeps its entry."""
         for key, load in loads.items():
-            self.has_new_workloads |= key not in self.replicas
-            self.replicas[key] = load.usual
+            self.has_new_workloads |= bool(load.usual) and not self.replicas.get(key)
+            self.replicas[key] = self._proven(key, load, mono)
             if not load.overloaded:
                 self._overloaded_since.pop(key, None)
             elif mono - self._overloaded_since.setdefault(key, mono) >= OVERLOAD_MAX_S:
@@ -37,6 +40,15 @@ class UsualReplicas:
         for key in self.replicas.keys() - set(known):
             del self.replicas[key]
             self._overloaded_since.pop(key, None)
+            self._unproven.pop(key, None)
+
+    def _proven(self, key: Key, load: Load, mono: float) -> Mapping[ClusterName, int]:
+        before, since = self._unproven.pop(key, (None, mono))
+        if load.unproven is None:
+            return load.usual
+        since = since if before == load.unproven else mono
+        self._unproven[key] = (load.unproven, since)
+        return load.unproven if mono - since >= PROOF_S else load.usual
 
     def dump(self) -> list[list[object]]:
         """Returns rows to store with the demand's rows. Each ends with a list, so an earlier release skips it."""

@@ -173,7 +173,9 @@ def follows_names(application: Application, workload: Workload, states: Collecti
     if not workload.writers_said and any(state.single_writer for state in states):
         return False
     known = [state.selected for state in states if state.selected is not None]
-    selected = workload.released.selected if workload.released is not None else any(known) or not known
+    selected = any(known) or not known
+    if workload.released is not None:  # the Service of the only workload need not be among the manifests
+        selected = workload.released.selected or len(application.workloads) == 1
     listed = {one for name in application.dns for one in name.clusters}
     beside = listed <= {rule.cluster for rule in workload.placement}
     return selected and (len(many) == 1 or (application.together and beside))

@@ -1,8 +1,7 @@
 """Finds the clusters that get more clients than their ready replicas can carry, whatever the cause.
 
-failover sees no request rates, so it compares with the **usual replicas**: those that served the clients when the fleet was last
-in order. Suppose that two clusters get half of the clients each. With 10 and 2 replicas from the start, neither is overloaded: 2 have
-proved to be enough. If they ran 6 and 6 before, the second one is overloaded.
+It also finds the usual replicas, from which `clients/load.py` estimates the load. Suppose that two clusters get half of the
+clients each. With 10 and 2 replicas from the start, neither is overloaded. If they ran 6 and 6 before, the second one is.
 """
 
 from collections.abc import Iterator, Mapping
@@ -11,8 +10,10 @@ from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, WorkloadRef
-from failover.model.ratios import product, quotient, sum_of
+from failover.model.ratios import product, quotient
 from failover.model.values import value_type
+from failover.model.verdict import SignalState
+from failover.planner.clients.load import least_replicas, load_with, with_new_clusters
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import Ready, service
@@ -29,6 +30,8 @@ class Load:
 
     overloaded: tuple[OverloadedCluster, ...]
     usual: Mapping[ClusterName, int]
+    unproven: Mapping[ClusterName, int] | None = None
+    """Replicas that are in order, but imply another load than the usual ones. They become usual only if they last."""
 
 
 def needed_replicas(
@@ -66,23 +69,74 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
         name: number for name, count in found.ready.items() if (number := min(count, baseline.get(name, 0)))
     }
     # A baseline that grows while the fleet is out of order, as by a deploy during a loss, does not prove more clients.
-    usual = serving | dict(fleet.snapshot.usual.get((application.name, target.ref), {}))
-    baseline_shares = clients.baseline_shares(baseline)
-    needed = needed_replicas(sum_of(found.needed.values()), usual, baseline_shares, found.shares)
+    remembered = fleet.snapshot.usual.get((application.name, target.ref), {})
+    started = {name: count for name, count in serving.items() if not _is_starting(fleet, target, name)}
+    usual = with_new_clusters(clients, need, found, remembered, started) if remembered else serving
+    load, baseline_shares = load_with(clients, need, found, usual), clients.baseline_shares(baseline)
+    counts = ready | dict(_unread_replicas(fleet, target, found.shares, baseline_shares))
+    needed = {name: product(share, load) for name, share in found.shares.items()}
     # A cluster without any ready replica has a condition of its own.
     overloaded = tuple(
-        OverloadedCluster(cluster=name, ready=ready[name], needed=ceil(count), stuck=name in target.stuck)
+        OverloadedCluster(cluster=name, ready=counts[name], needed=ceil(count), stuck=name in target.stuck)
         for name, count in sorted(needed.items())
-        if 0 < ready.get(name, 0) < ceil(product(MIN_READY_SHARE, count))
-        if baseline_reflects_load(target) and not _can_scale_itself(fleet, target, name)
+        if 0 < counts.get(name, 0) < least_replicas(count) and baseline_reflects_load(target)
+        if name not in ready or not _can_scale_itself(fleet, target, name)
     )
+    if not remembered:
+        return Load(overloaded=overloaded, usual=_first_usual(fleet, target, found.shares, serving))
     in_order = (
         not overloaded
         and target.at_rest
         and found.shares == baseline_shares
         and all(serving.get(name) == baseline[name] for name in baseline_shares)
     )
-    return Load(overloaded=overloaded, usual=serving if in_order else usual)
+    if not in_order or serving == usual:
+        return Load(overloaded=overloaded, usual=usual)
+    same_load = sum(serving.values()) == sum(usual.values()) and load_with(clients, need, found, serving) == load
+    if same_load or need.autoscaled or _scaled_everywhere(usual, serving):
+        return Load(overloaded=(), usual=serving)
+    return Load(overloaded=(), usual=usual, unproven=serving)
+
+
+def _first_usual(fleet: FleetView, target: Target, shares: Shares, serving: Ready) -> Ready:
+    """The first replicas to remember. There are none while a cluster with clients was never read, or its replicas still start."""
+    baseline = target.replicas.resting
+    placed = [rule.cluster for rule in target.workload.placement if rule.cluster in shares]
+    if any(name not in baseline or (fleet.credited(name) and _is_starting(fleet, target, name)) for name in placed):
+        return {}
+    return {**{name: baseline[name] for name in placed if baseline[name] and not fleet.credited(name)}, **serving}
+
+
+def _scaled_everywhere(usual: Ready, serving: Ready) -> bool:
+    """Whether all clusters have grown, or all have shrunk. That follows the clients; a change to some may have any reason."""
+    return usual.keys() == serving.keys() and (
+        all(serving[name] > count for name, count in usual.items())
+        or all(serving[name] < count for name, count in usual.items())
+    )
+
+
+def _is_starting(fleet: FleetView, target: Target, cluster: ClusterName) -> bool:
+    state = fleet.state(cluster, target.ref)
+    return state is not None and state.ready + target.stuck.get(cluster, 0) < state.wanted
+
+
+def _unread_replicas(
+    fleet: FleetView, target: Target, shares: Shares, baseline_shares: Shares
+) -> Iterator[tuple[ClusterName, int]]:
+    """The replicas that were last asked of each cluster that has taken over clients, and has no recent inventory.
+
+    An autoscaler may have reached its maximum since, unless the vantages see the control plane down.
+    """
+    for name, share in shares.items():
+        if fleet.fresh(name) or not fleet.carries(name) or share <= baseline_shares.get(name, 0):
+            continue
+        state, verdict = fleet.state(name, target.ref), fleet.verdicts.get(name)
+        if state is None:
+            continue
+        record = fleet.moves.records.get(target.ref, {}).get(name)
+        frozen = verdict is not None and verdict.control.state is SignalState.DOWN
+        most = state.wanted if frozen or state.autoscaler is None else state.autoscaler.max_replicas
+        yield name, max(most, record.standing if record else 0)
 
 
 def _ready_replicas(
@@ -98,8 +152,7 @@ def _ready_replicas(
             fleet.carries(name) and fleet.fresh(name)
         ):
             continue
-        starting = state.ready + target.stuck.get(name, 0) < state.wanted
-        if busy or not starting or has_current_inventory(fleet, application, name):
+        if busy or not _is_starting(fleet, target, name) or has_current_inventory(fleet, application, name):
             yield name, state.ready
 
 

@@ -74,7 +74,7 @@ def starved_clusters(
                 continue
             if (
                 target.has_absent_baseline
-                or name in target.stuck
+                or (name in target.stuck and (need.autoscaled or not as_usual))
                 or (name in target.no_room and not as_usual)
             ):
                 yield OverloadedCluster(
