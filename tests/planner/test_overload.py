@@ -1,13 +1,17 @@
 """How many replicas each cluster needs for its clients, judged by the replicas that have served them before."""
 
+from dataclasses import replace
 from fractions import Fraction
 
 import pytest
 
 from failover.model.ids import ClusterName
-from failover.planner.desired.overload import needed_replicas
-
-EAST, WEST = ClusterName("east"), ClusterName("west")
+from failover.planner.clients.load import proven_load
+from failover.planner.desired.drift import find_drift
+from failover.planner.desired.overload import Load
+from tests.planner.fleet import EAST, NORTH, THREE, WEST
+from tests.planner.test_target import shop
+from tests.planner.whole.stage import Stage
 
 
 def shares(east: int, west: int) -> dict[ClusterName, Fraction]:
@@ -15,27 +19,73 @@ def shares(east: int, west: int) -> dict[ClusterName, Fraction]:
 
 
 @pytest.mark.parametrize(
-    ("demand", "usual", "baseline_weights", "weights", "needed"),
+    ("usual", "weights", "unlisted", "load"),
     [
-        pytest.param(12, (6, 6), (1, 1), (1, 1), [6, 6], id="an even fleet"),
-        pytest.param(
-            12, (10, 2), (1, 1), (1, 1), [3, 3], id="2 replicas have always carried half of the clients"
-        ),
-        pytest.param(7, (6, 6), (1, 1), (1, 1), [3.5, 3.5], id="a person has scaled down"),
-        pytest.param(12, (6, 6), (1, 1), (1, 0), [12], id="DNS has lost a cluster"),
-        pytest.param(12, (6, 0), (1, 1), (1, 0), [6], id="DNS has never had that cluster"),
-        pytest.param(
-            12, (6, 6), (9, 1), (9, 1), [9, 1], id="the owner of the DNS name has chosen these weights"
-        ),
+        pytest.param((6, 6), (1, 1), (), 12, id="an even fleet"),
+        pytest.param((10, 2), (1, 1), (), 6, id="2 replicas have always carried half of the clients"),
+        pytest.param((6, 0), (1, 1), (), 6, id="DNS has never had that cluster"),
+        pytest.param((6, 6), (9, 1), (), 10, id="the owner of the DNS name has chosen these weights"),
+        pytest.param((6, 6), (1, 0), (WEST,), 12, id="the policy has taken a cluster out of the name"),
+        pytest.param((2, 10), (1, 0), (WEST,), 6, id="and that cluster had replicas to spare"),
     ],
 )
 def test_the_replicas_that_clients_need(
-    demand: int,
-    usual: tuple[int, int],
-    baseline_weights: tuple[int, int],
-    weights: tuple[int, int],
-    needed: list[float],
+    usual: tuple[int, int], weights: tuple[int, int], unlisted: tuple[ClusterName, ...], load: int
 ) -> None:
     served = {name: count for name, count in zip((EAST, WEST), usual, strict=True) if count}
-    found = needed_replicas(Fraction(demand), served, shares(*baseline_weights), shares(*weights))
-    assert list(found.values()) == needed
+    assert proven_load(served, shares(*weights), unlisted) == load
+
+
+def load_of(
+    stage: Stage,
+    usual: dict[ClusterName, int],
+    *,
+    listed: tuple[ClusterName, ...] = THREE,
+    age_s: float = 0.0,
+) -> Load:
+    """The load with these clusters `listed` for the DNS name, and inventories of this age."""
+    (application,), snapshot = stage.policy.applications, stage.snapshot
+    application = replace(application, dns=(replace(application.dns[0], clusters=listed),))
+    ref = application.workloads[0].ref
+    inventories = tuple(replace(one, taken_mono=one.taken_mono - age_s) for one in snapshot.inventories)
+    snapshot = replace(snapshot, usual={(application.name, ref): usual}, inventories=inventories)
+    desired, _ = find_drift(snapshot, replace(stage.policy, applications=(application,)))[application.name]
+    return desired.loads[ref]
+
+
+def overloaded(load: Load) -> dict[ClusterName, tuple[int, int]]:
+    return {one.cluster: (one.ready, one.needed) for one in load.overloaded}
+
+
+def test_the_clients_of_clusters_that_the_policy_takes_out_of_a_name_still_count() -> None:
+    stage = shop()
+    stage.published["shop"] = {WEST}
+    assert overloaded(load_of(stage, dict.fromkeys(THREE, 4), listed=(WEST,))) == {WEST: (4, 12)}
+
+
+def test_a_cluster_without_a_recent_inventory_is_overloaded_only_by_clients_that_it_takes_over() -> None:
+    stage = shop().set(WEST, 1).set(EAST, 7)
+    assert not load_of(stage, dict.fromkeys(THREE, 4), age_s=600).overloaded
+    stage.published["shop"] = {NORTH}
+    assert overloaded(load_of(stage, dict.fromkeys(THREE, 4), age_s=600)) == {NORTH: (4, 12)}
+
+
+def test_a_small_new_cluster_does_not_prove_that_clients_are_fewer() -> None:
+    stage = shop().set(EAST, 6).set(NORTH, 5).set(WEST, 1)
+    assert overloaded(load_of(stage, {EAST: 6, NORTH: 6})) == {WEST: (1, 4)}
+
+
+@pytest.mark.parametrize(("before", "at_once"), [((3, 4, 4), False), ((3, 3, 3), True), ((3, 4, 5), True)])
+def test_only_a_change_of_all_clusters_or_one_that_keeps_the_load_is_usual_at_once(
+    before: tuple[int, ...], at_once: bool
+) -> None:
+    usual, running = dict(zip(THREE, before, strict=True)), dict.fromkeys(THREE, 4)
+    load = load_of(shop(), usual)
+    assert (load.usual, load.unproven) == ((running, None) if at_once else (usual, running))
+
+
+def test_the_only_workload_has_clients_although_its_manifests_have_no_service() -> None:
+    stage = shop().set(WEST, 1).set(EAST, 7)
+    (app,) = stage.apps
+    stage.apps[0] = replace(app, parts=(replace(app.parts[0], selected=False),))
+    assert overloaded(load_of(stage, dict.fromkeys(THREE, 4))) == {WEST: (1, 4)}

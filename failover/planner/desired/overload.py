@@ -92,7 +92,9 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
     )
     if not in_order or serving == usual:
         return Load(overloaded=overloaded, usual=usual)
-    same_load = sum(serving.values()) == sum(usual.values()) and load_with(clients, need, found, serving) == load
+    same_load = (
+        sum(serving.values()) == sum(usual.values()) and load_with(clients, need, found, serving) == load
+    )
     if same_load or need.autoscaled or _scaled_everywhere(usual, serving):
         return Load(overloaded=(), usual=serving)
     return Load(overloaded=(), usual=usual, unproven=serving)
@@ -102,9 +104,15 @@ def _first_usual(fleet: FleetView, target: Target, shares: Shares, serving: Read
     """The first replicas to remember. There are none while a cluster with clients was never read, or its replicas still start."""
     baseline = target.replicas.resting
     placed = [rule.cluster for rule in target.workload.placement if rule.cluster in shares]
-    if any(name not in baseline or (fleet.credited(name) and _is_starting(fleet, target, name)) for name in placed):
+    if any(
+        name not in baseline or (fleet.credited(name) and _is_starting(fleet, target, name))
+        for name in placed
+    ):
         return {}
-    return {**{name: baseline[name] for name in placed if baseline[name] and not fleet.credited(name)}, **serving}
+    return {
+        **{name: baseline[name] for name in placed if baseline[name] and not fleet.credited(name)},
+        **serving,
+    }
 
 
 def _scaled_everywhere(usual: Ready, serving: Ready) -> bool:
