@@ -3,9 +3,13 @@
 from dataclasses import replace
 
 from failover.model.policy import GuardSettings, TrafficOrder
+from tests.controller.test_intended_state import start, told, wanted
 from tests.controller.test_moves_under_faults import published, ready
+from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
+from tests.controller.test_steered_names import ended, run_by_hand
 from tests.controller.test_suspended_addresses import virtual
 from tests.support.adaptive_fleet import ALL, NORTH, SOUTH, WEST, AdaptiveFleet, adaptive, an_adaptive_fleet
+from tests.support.steered_fleet import a_steered_fleet, weighted
 
 EARLY = ["not-stable", "held-down"]
 
@@ -61,4 +65,20 @@ async def test_a_second_failback_removes_the_replacements_that_the_first_one_lef
     await fleet.carry_out("failback", "north", overrides=EARLY, connection_drain_s=0)
     assert (published(fleet), ready(fleet)) == (ALL, [6, 6, 6])
     assert not fleet.context.history.displacements
+    await fleet.stop()
+
+
+@virtual
+async def test_a_failback_that_stops_between_two_weights_has_brought_the_region_back_into_use() -> None:
+    fleet = await a_steered_fleet(weighted(10, 10, 10))
+    assert fleet.controller is not None
+    await run_by_hand(fleet, "drain", "north")
+    await start(fleet, "failback", domain="region/north")
+    await fleet.until(lambda: fleet.weights == (1, 10, 10), seconds=120, step=1)
+    await fleet.controller.command({**PERSON, "verb": "abort", "run": runs(fleet)[-1].id})
+    await ended(fleet, 2)
+    assert not fleet.controller.context.history.away
+    assert (fleet.weights, wanted(fleet), told(fleet)[0]) == ((1, 10, 10), [6, 9, 9], "WARNING")
+    await run_by_hand(fleet, "failback", "north")
+    assert (fleet.weights, wanted(fleet), told(fleet)) == ((10, 10, 10), [6, 6, 6], ("OK", {}))
     await fleet.stop()

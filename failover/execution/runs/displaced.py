@@ -256,17 +256,22 @@ def moved_away(runs: Sequence[Run]) -> frozenset[tuple[ClusterName, ApplicationN
 
 
 def _reverted_in_dns(run: Run) -> set[tuple[RunId, ApplicationName]]:
-    """The moves, by application, for which an incomplete failback made every DNS change.
+    """The moves, by application, for which an incomplete failback put every returning address into DNS, at any weight.
 
-    Their clients are back. They stay among the `displacements`, so that another failback can remove the replacement replicas.
+    They stay among the `displacements`, so that another failback can restore the weights and remove the replacement replicas.
     """
     if run.plan.run_kind is not RunKind.FAILBACK or not run.state.final or run.state is RunState.DONE:
         return set()
-    steps = [step for step in run.plan.steps if isinstance(step, ChangeRecordsStep)]
-    back = {step.application for step in steps} - {
-        step.application
-        for step in steps
-        if not landed(run, step.id) and run.steps[step.id].state is not StepState.DONE
+    planned, made = {}, {}
+    for step in (step for step in run.plan.steps if isinstance(step, ChangeRecordsStep)):
+        answers = {
+            (step.application, step.zone, one.after.key): set(one.after.answered) for one in step.changes
+        }
+        planned.update(answers)
+        if landed(run, step.id) or run.steps[step.id].state is StepState.DONE:
+            made.update(answers)
+    back = {key[0] for key in made} - {
+        key[0] for key, values in planned.items() if not values <= made.get(key, set())
     }
     return {(undone, name) for undone, name in run.plan.reverts if name in back}
 
