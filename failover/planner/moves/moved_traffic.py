@@ -78,10 +78,19 @@ def moved_traffic(
     traffic = plan_traffic(fleet, application, added, takes_traffic, carry)
     if not (returning := _republished_clusters(fleet, application, traffic) - added):
         return traffic
-    without = plan_traffic(
-        fleet, application, added, lambda cluster: cluster not in returning and takes_traffic(cluster), carry
-    )
-    return without if _serves_more(fleet, application, moves, without, traffic) else traffic
+    for suffice in (
+        carry,
+        bool,
+    ):  # with and without standby records, which would inherit the absent clusters' weight
+        without = plan_traffic(
+            fleet,
+            application,
+            added,
+            lambda cluster: cluster not in returning and takes_traffic(cluster),
+            suffice,
+        )
+        traffic = without if _serves_more(fleet, application, moves, without, traffic) else traffic
+    return traffic
 
 
 def _republished_clusters(

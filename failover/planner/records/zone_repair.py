@@ -37,9 +37,9 @@ from failover.planner.records.record_changes import (
     with_policy_ttl,
     zone_unreadable,
 )
-from failover.planner.records.record_weights import cluster_values, standby_clusters
+from failover.planner.records.record_weights import activated_standbys, cluster_values, standby_clusters
 from failover.planner.records.suspended_values import with_values_of
-from failover.planner.records.weight_edits import with_weights, without
+from failover.planner.records.weight_edits import switched_off, with_weights, without
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import Builder
 from failover.planner.together.groups import runs_in_each
@@ -192,11 +192,39 @@ def _repaired_weights(
             after = with_weights(after, {value: written.weight_of(value)}, written.baseline_weight(value))
         after = without(after, set(cluster_values(fleet, held)) - set(written.values))
     off = disable_again(fleet, application, after, duties)
+    off = _without_weak_standbys(fleet, application, name.zone, after, off)
     if fleet.request.by_person:
         after = desired_record_set(fleet, application, name, off, duties)
     elif _may_switch_off(fleet, application, name.zone, after, off, duties):
         after = off
     return after if fleet.request.members_only else with_policy_ttl(name, after)
+
+
+def _without_weak_standbys(
+    fleet: FleetView, application: Application, zone: ZoneName, held: RecordSet, after: RecordSet
+) -> RecordSet:
+    """Leaves off the standby records that `after` raises, if the other clusters' ready replicas serve more clients alone."""
+    raised = set(activated_standbys(after)).difference(held.answered)
+    if not raised or not (alone := with_weights(after, switched_off(after, raised))).answered:
+        return after
+    clients, gains = clients_in(fleet, application), []
+    for workload in (one for one in application.workloads if not is_single_writer(fleet, one)):
+        states = {one: fleet.state(one, workload.ref) for one in clients.clusters if fleet.carries(one)}
+        ready = {one: state.ready for one, state in states.items() if state is not None}
+        need = need_of(fleet, application, workload)
+        first, second = (
+            service(
+                clients.after([(zone, RecordChange(before=held, after=one))]),
+                need,
+                ready,
+                floor=application.floor,
+            )
+            for one in (alone, after)
+        )
+        if first.needed:
+            held_back = application.on_shortage is OnShortage.HOLD and not first.keeps(application.floor)
+            gains.append(-1 if held_back else first.served - second.served)
+    return alone if gains and min(gains) >= 0 and max(gains) > 0 else after
 
 
 def _may_switch_off(
