@@ -7,12 +7,15 @@ that a former leader's changes fail. *Scratch* records are the temporary records
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Sequence
+from functools import cached_property
 
 from failover.dnszones.conflicts import explain_conflict
 from failover.dnszones.neighbours import ZonePolicyContext
 from failover.dnszones.readback.delegated_servers import DelegatedServers, PublishedServers
 from failover.dnszones.readback.fallbacks import fallbacks
 from failover.dnszones.readback.resolvers import resolver_answers
+from failover.dnszones.readback.samples import NameSample
+from failover.dnszones.steering.withheld import AnswerSampler, is_health_checked
 from failover.dnszones.switches.baselines import Documents
 from failover.dnszones.wire.names import absolute_name
 from failover.model.errors import Conflict, Rejected, TargetError, Unavailable
@@ -76,6 +79,16 @@ class ZoneAdapter(DNSZone, ABC):
     async def ask_resolvers(self, record_sets: Sequence[RecordSet]) -> tuple[ServerAnswer, ...]:
         """The answers of the recursive servers under `resolvers`."""
         return await resolver_answers(self.entry, record_sets)
+
+    @cached_property
+    def _sampler(self) -> AnswerSampler:
+        return AnswerSampler()
+
+    async def withheld(self, held: RecordSet) -> frozenset[str]:
+        """Samples the name servers for routing records that the provider finds unhealthy. A private zone has none to ask."""
+        if self.private or not is_health_checked(held):
+            return frozenset()
+        return await self._sampler.withheld(held, NameSample(self.entry, held).ask)
 
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
         """Finds disabled routing records that the zone's name servers (for a private zone, its resolvers) still return."""

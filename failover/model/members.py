@@ -4,14 +4,18 @@ Another tool, such as Terraform, owns one weighted, latency or failover record f
 records off and on. For example, the weight of `east` goes from 30 to 0 during an outage, and the failback restores 30.
 """
 
+from collections.abc import Mapping
 from enum import StrEnum
 from typing import TypeAlias
 
 from failover.model.codec import later
+from failover.model.ids import ZoneName
 from failover.model.values import value_type
 
 Weight: TypeAlias = int | float
 """A float where the provider takes fractions."""
+WithheldValues: TypeAlias = Mapping[tuple[ZoneName, str], frozenset[str]]
+"""By zone and steered DNS name: the values that the provider's own health checks keep out of the answers."""
 
 
 class Routing(StrEnum):

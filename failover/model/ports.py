@@ -314,6 +314,10 @@ class DNSZone(Protocol):
         """Ask the recursive servers that the policy names; a TTL may have run down there. Never raises TargetError."""
         ...
 
+    async def withheld(self, held: RecordSet) -> frozenset[str]:
+        """Return the values of a steered DNS name that answers prove to be unhealthy for the provider. Never raises TargetError."""
+        ...
+
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
         """Return the steered routing records that should get no clients, but are or may be in DNS answers. Never raises
         TargetError.

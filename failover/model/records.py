@@ -5,7 +5,7 @@ routing records (`members`) whose owner is another tool: failover only turns the
 weights (the `baseline`). `later(x)` declares a field with the default x, which is left out of the JSON while it has that value.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from datetime import datetime
 from enum import StrEnum
 from fractions import Fraction
@@ -109,6 +109,17 @@ class RecordSet:
         if self.routing is Routing.SWITCHED:
             return self._first_in_rank(on)
         return on
+
+    def as_served(self, withheld: Collection[str]) -> "RecordSet":
+        """The set with the weights that take effect while the provider finds these values unhealthy.
+
+        As at Route 53: healthy records with weight 0 stand in for the others, and if no record is healthy, all count as healthy.
+        """
+        weights = tuple(0 if value in withheld else self.weight_of(value) for value in self.values)
+        if not any(weights):
+            weighted = self.routing is Routing.WEIGHTED
+            weights = tuple(int(not weighted or value not in withheld) for value in self.values)
+        return replace(self, weights=weights) if any(weights) else self
 
     def _first_in_rank(self, values: tuple[str, ...]) -> tuple[str, ...]:
         ranks = {one.value: one.rank for one in self.members if one.value in values}

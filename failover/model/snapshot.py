@@ -21,6 +21,7 @@ from failover.model.ids import (
 )
 from failover.model.image_history import ImageHistories
 from failover.model.inventory import ClusterInventory, Demand
+from failover.model.members import WithheldValues
 from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Release
 from failover.model.plan import Plan
 from failover.model.policy import WorkloadRef
@@ -152,6 +153,7 @@ class Snapshot:
         default_factory=dict
     )
     """The replicas that served each workload's clients when the fleet was last in order."""
+    withheld: WithheldValues = field(default_factory=dict)
     reserved: tuple[Reservation, ...] = ()
     """Capacity that unfinished runs will use."""
     windows: tuple[tuple[ApplicationName, str], ...] = ()

@@ -443,6 +443,7 @@ class ZoneRow(TypedDict):
     drift: NotRequired[list[str]]
     warnings: NotRequired[list[str]]
     unprobed: NotRequired[list[str]]
+    withheld: NotRequired[list[Details]]
     fallbacks: NotRequired[list[Details]]
     credentials_expire: NotRequired[str | None]
     quotas: NotRequired[list[Details]]

@@ -20,6 +20,7 @@ from failover.status.document import (
     StarvedRow,
     Status,
     UnknownJobResult,
+    ZoneRow,
 )
 from failover.status.of_controllers import grant_commands
 from failover.status.older_statuses import is_dropped
@@ -152,6 +153,22 @@ def _delayed_page_condition(status: Status, difference: DifferenceRow) -> Condit
     )
 
 
+def _withheld_conditions(zone: ZoneRow, serving: set[tuple[str, str]]) -> Iterator[Condition]:
+    """Reports where the provider's health checks disagree with the vantages. `serving`: pairs of a DNS name and a cluster."""
+    found = serving.intersection((one["name"], one["cluster"]) for one in zone["withheld"])
+    explained = {one["name"] for one in zone.get("fallbacks", ())}
+    for name in sorted({name for name, _ in found} - explained):
+        clusters = ", ".join(sorted(cluster for of, cluster in found if of == name))
+        yield Condition.of(
+            "withheld",
+            f"{zone['name']}/{name}",
+            sentence=f"DNS answers for {name} leave out {clusters}, where probes pass, so the other clusters get more "
+            "clients. Inspect the DNS provider's health checks and load balancers for the missing routing records.",
+            name=name,
+            clusters=clusters,
+        )
+
+
 def unmanaged_traffic_conditions(status: Status) -> Iterator[Condition]:
     """Reports traffic outside failover's control: to a disabled routing record, or of a moved application without DNS names."""
     places = [
@@ -161,6 +178,10 @@ def unmanaged_traffic_conditions(status: Status) -> Iterator[Condition]:
         for place in item["clusters"]
     ]
     for zone in status["zones"]:
+        if zone.get("withheld"):
+            yield from _withheld_conditions(
+                zone, {(name, one["cluster"]) for name, one in places if one["serves"] and one["ready"]}
+            )
         for one in zone.get("fallbacks", ()):
             there = [
                 place for name, place in places if (name, place["cluster"]) == (one["name"], one["cluster"])

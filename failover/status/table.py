@@ -443,6 +443,14 @@ TABLE: Mapping[str, ConditionKind] = {
     "still-answered": ConditionKind(
         PAGE, Rank.OUTAGE, TASK, "dns-refuses", "{name} still resolves to {cluster}", part=CausePart.ZONE
     ),
+    "withheld": ConditionKind(
+        WARN,
+        Rank.DIFFERENCE,
+        TASK,
+        "dns-refuses",
+        "the DNS provider finds {clusters} unhealthy for {name}",
+        part=CausePart.ZONE,
+    ),
     "zone-refuses": ConditionKind(
         PAGE,
         Rank.WAITS,

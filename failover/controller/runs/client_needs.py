@@ -48,7 +48,11 @@ def with_needs(context: Context, name: ApplicationName, reading: ReadinessSnapsh
         record_sets |= {(changed, *key): held for key, held in sent.items()}
     entries = context.policy.fleet.clusters
     clients = clients_of(
-        application, record_sets, published_values(entries), [entry.name for entry in entries]
+        application,
+        record_sets,
+        published_values(entries),
+        [entry.name for entry in entries],
+        context.observed.withheld.values,
     )
     single = context.observed.single_by_volume()
     needs = {

@@ -272,7 +272,8 @@ def value_of(step: ScaleStep, state: WorkloadState) -> int | None:
 async def why_still_in_dns(context: Context, application: ApplicationName, cluster: ClusterName) -> str:
     """Returns why clients may still reach a cluster whose routing record should be disabled, or "" if nothing shows that.
 
-    Called right before replicas are removed there. Covers the DNS names that use `steer`.
+    Called right before replicas are removed there. Covers the DNS names that use `steer`. For an enabled record, updates
+    which others the provider withholds.
     """
     observed = context.observed
     names = [
@@ -293,6 +294,7 @@ async def why_still_in_dns(context: Context, application: ApplicationName, clust
         if cluster in held.answered:
             if any(one.value == cluster and one.overwritten for one in held.resting):
                 return f"somebody has re-enabled the routing record of {cluster} in {held.name}"
+            await observed.withheld.ask(name.zone, held)
             continue
         for one in await observed.fallbacks.ask(name.zone, (held,)):
             if one.cluster == cluster and not one.unknown:

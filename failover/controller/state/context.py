@@ -463,6 +463,7 @@ class Context:
             zones=tuple(self.observed.zones[name] for name in sorted(self.observed.zones)),
             demands=self.demand.demands(self.policy, self.observed.inventories, moves, now),
             usual=dict(self.demand.usual.replicas),
+            withheld=self.observed.withheld.values,
             cordons=self.operator_state.cordons,
             displacements=history.displacements,
             resting=moves.records,

@@ -15,6 +15,7 @@ from failover.controller.state.fallbacks import Fallbacks
 from failover.controller.state.former_clusters import FormerClusters
 from failover.controller.state.own_writes import OwnWrites
 from failover.controller.state.selection import read_listings
+from failover.controller.state.withheld import WithheldRecords
 from failover.controller.state.workload_lists import WorkloadLists
 from failover.controller.state.zone_health import ZoneHealth
 from failover.dnszones.rate_budget import urgently
@@ -121,6 +122,7 @@ class ObservedFleet:
         self._changed_at: dict[ZoneName, float] = {}
         self.zone_health = ZoneHealth(ports)
         self.fallbacks = Fallbacks(ports)
+        self.withheld = WithheldRecords(ports)
         self.workload_lists = WorkloadLists(ports, self.reads, lambda: self.inventories)
         self.own_writes = OwnWrites()
         self.identities: dict[ClusterName, str] = {}
@@ -180,6 +182,8 @@ class ObservedFleet:
             self._tasks[f"zone/{zone}"] = start_task(
                 partial(self._watch_zone, policy, zone), self.on_defect, restart=True
             )
+            sample = partial(self.withheld.watch, zone, self.zones, policy.fleet.timing.inventory_interval_s)
+            self._tasks[f"answers/{zone}"] = start_task(sample, self.on_defect, restart=True)
 
     def stop(self) -> None:
         for task in self._tasks.values():

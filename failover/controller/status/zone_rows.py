@@ -48,6 +48,11 @@ def _zone_row(
             {"name": one.name, "cluster": one.cluster, "sentence": one.sentence}
             for one in observed.fallbacks.known(zone.name, state.record_sets if state else ())
         ],
+        "withheld": [
+            {"name": held.name, "cluster": value}
+            for held in (state.record_sets if state else ())
+            for value in observed.withheld.lasting(zone.name, held)
+        ],
         "warnings": list(
             dict.fromkeys((*warnings, *ends, *observed.zone_health.warnings.get(zone.name, ())))
         ),

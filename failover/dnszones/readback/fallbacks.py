@@ -49,7 +49,7 @@ async def _fallbacks_of_name(zone: Zone, servers: Sequence[ZoneServer], held: Re
                 for server, kind in asked
             )
         ),
-        asyncio.gather(*(_values(zone, one) for one in records)),
+        asyncio.gather(*(values_of_record(zone, one) for one in records)),
     )
     of_record = dict(zip(records, values, strict=True))
     allowed = {
@@ -89,7 +89,7 @@ async def _answers(zone: Zone, server: ZoneServer, name: str, kind: str, times: 
     return frozenset().union(*given) if given else None
 
 
-async def _values(zone: Zone, record: MemberRecord) -> AnsweredValues | None:
+async def values_of_record(zone: Zone, record: MemberRecord) -> AnsweredValues | None:
     """Returns the values that a DNS answer from this record would contain; None if an alias's target cannot be resolved."""
     if not record.alias:
         return frozenset(map(endpoint_key, record.targets))
@@ -101,13 +101,26 @@ async def _values(zone: Zone, record: MemberRecord) -> AnsweredValues | None:
 
 async def _ask(zone: Zone, server: ZoneServer, name: str, kind: str) -> AnsweredValues | None:
     try:
+        query = dns.message.make_query(name, kind)
+    except dns.exception.DNSException:
+        return None
+    answer = await exchange(zone, server, query)
+    return None if answer is None else values_in(answer, kind)
+
+
+async def exchange(zone: Zone, server: ZoneServer, query: dns.message.Message) -> dns.message.Message | None:
+    """The server's answer; None for silence or an error."""
+    try:
         answer, _ = await dns.asyncquery.udp_with_fallback(
-            dns.message.make_query(name, kind), server.address, port=server.port, timeout=zone.timeout_s
+            query, server.address, port=server.port, timeout=zone.timeout_s
         )
     except (dns.exception.DNSException, OSError):
         return None
-    if answer.rcode() not in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN):
-        return None
+    return answer if answer.rcode() in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN) else None
+
+
+def values_in(answer: dns.message.Message, kind: str) -> AnsweredValues:
+    """The answer's values of this record type."""
     wanted = dns.rdatatype.from_text(kind)
     return frozenset(
         endpoint_key(one.to_text()) for rrset in answer.answer if rrset.rdtype == wanted for one in rrset

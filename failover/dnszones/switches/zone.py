@@ -214,6 +214,10 @@ class SwitchZone(ZoneAdapter):
         """Returns no answers, because a proxy's DNS answers do not show which pools or endpoints are enabled."""
         return ()
 
+    async def withheld(self, held: RecordSet) -> frozenset[str]:
+        """Empty, because a proxy's DNS answers do not show which pools or endpoints get clients."""
+        return frozenset()
+
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
         """Empty: fallbacks are not detected here."""
         return ()

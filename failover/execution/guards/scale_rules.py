@@ -17,12 +17,13 @@ from failover.model.changes import Intent, ScaleChange
 from failover.model.ids import ClusterName
 from failover.model.journal import Run, StepState
 from failover.model.plan import RunKind, releases_stuck
-from failover.model.policy import WorkloadRef
+from failover.model.policy import Application, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.step_names import step_name
 from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ChangeRecordsStep, Phase, ProveGoneStep, ScaleStep, WaitReadyStep, is_shed
 from failover.model.verdict import SignalState, VerdictKind
+from failover.planner.clients.service import service
 
 
 def scale_refusals(
@@ -163,6 +164,7 @@ def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> It
     if situation.readiness.answered:
         yield refuse("still-answered", situation.readiness.answered, application=application.name)
     yield from unreached_cluster_refusal(application, run.plan, situation)
+    yield from _redirected_clients_refusal(step, application, situation)
     clients, need = situation.readiness.clients, situation.readiness.needs.get(step.workload)
     drained = run.plan.run_kind is RunKind.DRAIN
     if not drained and clients is not None and clients.known and need is not None and need.follows_names:
@@ -175,6 +177,24 @@ def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> It
             return  # no client reaches these replicas, and this run sends none there
     only = () if drained else (step.workload,)
     yield from capacity_floor_refusal(application, run.plan, situation, without=step.cluster, only=only)
+
+
+def _redirected_clients_refusal(
+    step: ScaleStep, application: Application, situation: GuardContext
+) -> Iterator[Refusal]:
+    """Refuses to remove replicas that are needed because the DNS provider's health checks send their cluster more clients."""
+    clients, need = situation.readiness.clients, situation.readiness.needs.get(step.workload)
+    if clients is None or need is None or not clients.withheld:
+        return
+    found, cluster = service(clients.observed, need, {}, floor=application.floor), step.cluster
+    share, least = found.shares.get(cluster, 0), found.least.get(cluster, 0)
+    if 0 < clients.shares(need.resting).get(cluster, 0) < share and step.after < least:
+        withheld = sorted({one for values in clients.withheld.values() for one in values})
+        sentence = (
+            f"the DNS provider's health checks fail for {', '.join(withheld)}, so cluster {cluster} gets "
+            f"{round(100 * share)} % of the clients, which need at least {least} replicas of {step.workload}"
+        )
+        yield refuse("capacity-floor", sentence, cluster, application=application.name)
 
 
 def is_single_writer_stop(step: ScaleStep, run: Run) -> bool:

@@ -32,7 +32,7 @@ def assess_place(
     """Returns the value of one cluster, and its onset if it fails. `onsets`: those of all the application's clusters."""
     failures, expected = tuple(failures_in(seen)), seen.expected or seen.empty
     shown = [one for one in failures if expected and NEEDS[ServiceReader.STATUS].met_by(one)]
-    has_clients = seen.has_clients or seen.empty
+    has_clients = seen.has_clients or seen.empty or seen.shortage is not None
     if not (shown and has_clients) and (late := _failure_through_dns(seen, failures, shown, now)):
         shown, failures, has_clients = [late], (late, *failures), True
     passing = (

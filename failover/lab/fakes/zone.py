@@ -10,6 +10,8 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
+from random import Random
 from typing import Any
 
 from failover.dnszones.change_rules import refuse_unsafe_change
@@ -18,6 +20,7 @@ from failover.dnszones.http.listing import ListedNames
 from failover.dnszones.rfc2136.update_message import ATOMIC_NAMES
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.dnszones.steering.steered_sets import Steering
+from failover.dnszones.steering.withheld import AnswerSampler, is_health_checked
 from failover.dnszones.wire.names import absolute_name, canonical_record_set, rdata_type
 from failover.lab.fakes.routed_name import RoutedName, fallbacks_of
 from failover.lab.nameserver.faults import Faults
@@ -25,7 +28,7 @@ from failover.model.errors import Conflict, FencedOff, LocalFault, OutcomeUnknow
 from failover.model.fences import fence_text, why_fenced_off
 from failover.model.ids import ApplicationName
 from failover.model.inventory import PermissionProblem
-from failover.model.members import Fallback
+from failover.model.members import Fallback, Member
 from failover.model.permit import Permit
 from failover.model.policy import Policy
 from failover.model.ports import Clock
@@ -227,6 +230,7 @@ class InMemoryZone:
         self._delay_s = delay_s
         self._applications: defaultdict[ApplicationName, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._serial: int | None = None
+        self._sampler, self._dice = AnswerSampler(), Random(self.name)  # noqa: S311 - reproducible, not secret
         self._keys: dict[tuple[str, str], RecordKey] = {}
         """Names and types that were asked for, in the zone's spelling: parsing a name costs more than the rest of a read."""
         self._listing = ListedNames(others=Steering(zone=self.name))
@@ -354,6 +358,30 @@ class InMemoryZone:
             )
             for resolver in self._zone.resolvers
         )
+
+    async def withheld(self, held: RecordSet) -> frozenset[str]:
+        """Sample the reachable servers' answers, and judge them as the real adapters do."""
+        if not is_health_checked(held):
+            return frozenset()
+        return await self._sampler.withheld(held, partial(self._sample, held))
+
+    async def _sample(self, held: RecordSet, count: int, beside: Member | None) -> list[str]:
+        """Draw answers. A client `beside` a member gets that member if it is served, and otherwise the first one that is."""
+        values = {one.records[0].identifier: one.value for one in held.members}
+        servers, given = self._answering(), list[str]()
+        for number, server in enumerate(servers):
+            if (routed := self._world.seen_by(server).routed.get(held.name)) is None:
+                return []
+            shares = routed.shares(self._world.is_healthy, min(one.record_type for one in routed.records))
+            served, times = (
+                [values.get(one.identifier, "") for one in shares],
+                len(range(number, count, len(servers))),
+            )
+            if beside is None:
+                given += self._dice.choices(served, list(shares.values()), k=times)
+            else:
+                given += [beside.value if beside.value in served else served[0]] * times
+        return given if all(given) else []
 
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
         """Check whether the reachable servers still answer with routing records that should get no clients."""

@@ -31,7 +31,11 @@ def _clients(fleet: FleetView, application: Application) -> Clients:
         for one in fleet.owners.get((name.record_type, canonical_value(name.record_type, value)), ())
     )
     return clients_of(
-        application, fleet.record_sets, fleet.published, sorted({*application.clusters, *behind})
+        application,
+        fleet.record_sets,
+        fleet.published,
+        sorted({*application.clusters, *behind}),
+        fleet.snapshot.withheld,
     )
 
 

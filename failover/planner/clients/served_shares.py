@@ -70,9 +70,22 @@ class ServedShares:
             if after.known and (
                 refusal := self._compare(label, before, after)
                 or self._refuse_secondary_removal(label, before, after)
+                or self._compare_as_observed(label, before, after)
             ):
                 return refusal
         return None
+
+    def _compare_as_observed(self, label: str, before: Clients, after: Clients) -> Refusal | None:
+        """Compares again if the provider withholds clusters that serve. No plan has sized the others for those clients."""
+        withheld = (ClusterName(one) for name in before.names for one in before.withheld.get(name, ()))
+        serving = sorted(
+            one for one in withheld if one in before.clusters and self._serves(one, even_unseen=False)
+        )
+        if not serving:
+            return None
+        found = replace(self, after_loss=True)._compare(label, before.observed, after.observed)
+        cause = f"the DNS provider's health checks fail for {', '.join(serving)}"
+        return found and replace(found, sentence=f"{found.sentence}; {cause}")
 
     def _refuse_secondary_removal(self, label: str, before: Clients, after: Clients) -> Refusal | None:
         """Refuses to switch off a secondary that serves while the primary fails: the provider may have sent all clients there."""

@@ -74,7 +74,7 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
     usual = with_new_clusters(clients, need, found, remembered, started) if remembered else serving
     load, baseline_shares = load_with(clients, need, found, usual), clients.baseline_shares(baseline)
     counts = ready | dict(_unread_replicas(fleet, target, found.shares, baseline_shares))
-    needed = {name: product(share, load) for name, share in found.shares.items()}
+    needed = {name: product(share, load) for name, share in clients.observed.shares(baseline).items()}
     # A cluster without any ready replica has a condition of its own.
     overloaded = tuple(
         OverloadedCluster(cluster=name, ready=counts[name], needed=ceil(count), stuck=name in target.stuck)

@@ -14,7 +14,7 @@ from functools import cached_property
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.endpoints import PublishedValues
 from failover.model.ids import ClusterName, ZoneName
-from failover.model.members import Routing, Weight
+from failover.model.members import Routing, Weight, WithheldValues
 from failover.model.policy import Application
 from failover.model.ratios import Exact, quotient, sum_of
 from failover.model.records import RecordChange, RecordSet, RecordType
@@ -41,8 +41,16 @@ class Clients:
     """Whether DNS tells where all clients go: the application has DNS names, and each was read from some zone and points into the
     fleet.
     """
+    withheld: Mapping[DNSName, frozenset[str]] = field(default_factory=dict)
+    """The values that the provider's health checks keep out of the answers. They count only in `observed`."""
+    as_observed: bool = False
     _shares: dict[object, Shares] = field(default_factory=dict, init=False, compare=False, repr=False)
     """Results by their arguments. A plan asks for the same shares several times for each workload."""
+
+    @property
+    def observed(self) -> "Clients":
+        """The same, with the `shares` that name servers really give. Plans aim at the weights, since health checks come and go."""
+        return replace(self, as_observed=True) if self.withheld else self
 
     def after(self, changes: Iterable[tuple[ZoneName | None, RecordChange]]) -> "Clients":
         """Returns the state after these record changes, which may send clients to a destination outside the fleet."""
@@ -57,6 +65,8 @@ class Clients:
 
     def shares(self, baseline: Mapping[ClusterName, int]) -> Shares:
         """Returns the share of clients for each cluster in the DNS answers. `baseline`: the baseline replicas."""
+        if self.as_observed:
+            return self._observed_shares(baseline)
         key = ("now", *baseline.items())
         if (found := self._shares.get(key)) is None:
             found = self._shares[key] = _mean_shares(
@@ -64,6 +74,18 @@ class Clients:
                 for name, held in self.names.items()
             )
         return dict(found)
+
+    def _observed_shares(self, baseline: Mapping[ClusterName, int]) -> Shares:
+        """The shares add up to less than 1 if the provider sends more clients than usual to a record outside the fleet."""
+        names = {name: held for name, held in self.names.items() if self._answered_weights(name, held)}
+        found: Shares = {}
+        for name, held in names.items():
+            served = held.as_served(self.withheld[name]) if name in self.withheld else held
+            staying = min(Fraction(1), _share_in_fleet(served) / _share_in_fleet(held))
+            weights = _effective_weights(served, self._answered_weights(name, served), baseline)
+            for one, share in _mean_shares([weights]).items():
+                found[one] = found.get(one, 0) + share * staying / len(names)
+        return found
 
     def baseline_shares(
         self, baseline: Mapping[ClusterName, int], beside: Collection[ClusterName] = ()
@@ -177,6 +199,7 @@ def clients_of(
     record_sets: Mapping[tuple[ZoneName, str, str], RecordSet],
     values: Values,
     clusters: Collection[ClusterName],
+    withheld: WithheldValues | None = None,
 ) -> Clients:
     """Builds an application's `Clients`. `record_sets`: from the zones that were read. `clusters`: those that a DNS name may point
     to.
@@ -189,7 +212,17 @@ def clients_of(
     leading = {
         keys[name] for name, held in names.items() if found._answered_weights(name, replace(held, weights=()))
     }
-    return Clients(names, values, clusters, known=bool(keys) and leading == set(keys.values()))
+    own = {
+        name: some
+        for name, held in names.items()
+        if withheld and held.steered and (some := withheld.get((name.zone, held.name)))
+    }
+    return Clients(names, values, clusters, known=bool(keys) and leading == set(keys.values()), withheld=own)
+
+
+def _share_in_fleet(held: RecordSet) -> Fraction:
+    shares = held.shares()
+    return 1 - sum((shares.get(one.value, 0) for one in held.members if one.foreign), Fraction())
 
 
 def _publishes_one(name: DNSName) -> bool:
