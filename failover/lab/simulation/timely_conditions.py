@@ -15,7 +15,11 @@ PAGE_RECHECK_S = 10.0
 
 
 async def evaluate_in_time(world: SimulatedWorld) -> None:
-    """Evaluate the conditions ten seconds after a page begins, and when a warning about failing clients is due to become a page."""
+    """Evaluate the conditions ten seconds after a page begins, and when a warning about failing clients is due to become a page.
+
+    Also evaluate them when a controller sees its DNS provider withhold other records, since an overload counts from its first evaluation.
+    """
+    withheld: dict[int, object] = {}
     first_seen: dict[tuple[int, tuple[str, str], Severity], float] = {}
     while True:
         await world.clock.sleep(PRODUCTION_INTERVAL_S)
@@ -24,6 +28,8 @@ async def evaluate_in_time(world: SimulatedWorld) -> None:
             if process.controller is None or not process.alive or not process.clock.running.is_set():
                 continue
             watch, is_due = process.controller.conditions, False
+            if (values := process.controller.context.observed.withheld.values) != withheld.get(number, {}):
+                withheld[number], is_due = values, True
             for one in watch.conditions.values():
                 key = (number, one.key, one.severity)
                 age_s = world.mono - first_seen.setdefault(key, before.get(key, world.mono))
