@@ -70,6 +70,12 @@ def test_a_cluster_without_a_recent_inventory_is_overloaded_only_by_clients_that
     assert overloaded(load_of(stage, dict.fromkeys(THREE, 4), age_s=600)) == {NORTH: (4, 12)}
 
 
+def test_a_name_that_moves_to_a_cluster_of_the_same_size_overloads_nothing() -> None:
+    stage = shop()
+    stage.published["shop"] = {WEST}
+    assert not load_of(stage, {EAST: 4}, listed=(WEST,)).overloaded
+
+
 def test_a_small_new_cluster_does_not_prove_that_clients_are_fewer() -> None:
     stage = shop().set(EAST, 6).set(NORTH, 5).set(WEST, 1)
     assert overloaded(load_of(stage, {EAST: 6, NORTH: 6})) == {WEST: (1, 4)}

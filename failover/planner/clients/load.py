@@ -32,16 +32,7 @@ def client_load(
     found = service(clients, need, need.resting, floor=application.floor)
     serving = {name: count for name, count in found.ready.items() if count}
     usual = fleet.snapshot.usual.get((application.name, workload.ref), {})
-    if not found.needed:
-        return Fraction()
-    return load_with(clients, need, found, with_new_clusters(clients, need, found, usual, serving))
-
-
-def with_new_clusters(clients: Clients, need: Need, found: Service, usual: Ready, serving: Ready) -> Ready:
-    """Adds the `serving` clusters that have no usual replicas yet, unless they are too small for their share of the known load."""
-    if serving.keys() <= usual.keys():
-        return usual
-    return max({**serving, **usual}, usual, key=lambda one: load_with(clients, need, found, one))
+    return load_with(clients, need, found, usual or serving) if found.needed else Fraction()
 
 
 def load_with(clients: Clients, need: Need, found: Service, usual: Ready) -> Fraction:

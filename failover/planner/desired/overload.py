@@ -5,17 +5,15 @@ clients each. With 10 and 2 replicas from the start, neither is overloaded. If t
 """
 
 from collections.abc import Iterator, Mapping
-from fractions import Fraction
 from math import ceil
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, WorkloadRef
-from failover.model.ratios import product, quotient
+from failover.model.ratios import product
 from failover.model.values import value_type
 from failover.model.verdict import SignalState
-from failover.planner.clients.load import least_replicas, load_with, with_new_clusters
+from failover.planner.clients.load import least_replicas, load_with
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import Ready, service
 from failover.planner.desired.names import has_current_inventory
 from failover.planner.desired.replica_drift import OverloadedCluster, baseline_reflects_load
@@ -32,23 +30,6 @@ class Load:
     usual: Mapping[ClusterName, int]
     unproven: Mapping[ClusterName, int] | None = None
     """Replicas that are in order, but imply another load than the usual ones. They become usual only if they last."""
-
-
-def needed_replicas(
-    demand: Fraction, usual: Ready, baseline_shares: Shares, shares: Shares
-) -> dict[ClusterName, Fraction]:
-    """Return the replicas that each cluster needs for its current share of the clients (`shares`).
-
-    All clients together need `demand` replicas. That total is capped at the load that the `usual` replicas could carry with the
-    traffic split of normal operation (`baseline_shares`).
-    """
-    limits = (
-        quotient(count, product(MIN_READY_SHARE, baseline_shares[name]))
-        for name, count in usual.items()
-        if baseline_shares.get(name)
-    )
-    total = min(demand, Fraction(sum(usual.values())), *limits)
-    return {name: product(share, total) for name, share in shares.items()}
 
 
 def loads_of(fleet: FleetView, application: Application, targets: Targets) -> dict[WorkloadRef, Load]:
@@ -68,10 +49,9 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
     serving = {
         name: number for name, count in found.ready.items() if (number := min(count, baseline.get(name, 0)))
     }
-    # A baseline that grows while the fleet is out of order, as by a deploy during a loss, does not prove more clients.
+    # Neither a new cluster nor a baseline that grows, as by a deploy during a loss, proves more clients.
     remembered = fleet.snapshot.usual.get((application.name, target.ref), {})
-    started = {name: count for name, count in serving.items() if not _is_starting(fleet, target, name)}
-    usual = with_new_clusters(clients, need, found, remembered, started) if remembered else serving
+    usual = remembered or serving
     load, baseline_shares = load_with(clients, need, found, usual), clients.baseline_shares(baseline)
     counts = ready | dict(_unread_replicas(fleet, target, found.shares, baseline_shares))
     needed = {name: product(share, load) for name, share in clients.observed.shares(baseline).items()}
