@@ -2,18 +2,21 @@
 
 import re
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
+from failover.execution.guards.harm_rules import RECOVERED_READY_SHARE
 from failover.model.ids import RegionName, VantageName
 from failover.model.members import BaselineWeight, Member, Routing
 from failover.model.observation import Outcome
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage, VantageEntry
 from failover.model.records import RecordChange
-from failover.model.verdict import VerdictKind, Vote, VoteView
+from failover.model.verdict import SignalState, VerdictKind, Vote, VoteView
 from failover.planner.clients.latest_probes import LatestProbes
 from failover.planner.clients.served_shares import ServedShares
+from failover.planner.clients.service import Need
 from failover.planner.fleet_view import published_values
 from failover.planner.records.clients import clients_of
 from tests.planner.fleet import (
@@ -31,6 +34,7 @@ from tests.planner.fleet import (
     records,
     ref,
     state,
+    verdict,
 )
 
 VANTAGES = (
@@ -217,3 +221,71 @@ def test_a_secondary_stays_on_while_its_primary_fails(primary: Outcome, refused:
     )
     refusal = comparison.refusal([(ZONE, RecordChange(before=before, after=after))])
     assert (refusal is not None and "secondary west" in refusal.sentence) is refused
+
+
+def is_refused(
+    world: World, had: tuple[str, ...], gets: tuple[str, ...], ready: dict[str, int], **fields: Any
+) -> bool:
+    """Whether a name may not change from the clusters `had` to `gets`. Its clients need 18 replicas."""
+    (shop,), before = world.applications, records(*map(address, had))
+    counts = {(name, ref()): count for name, count in ready.items()}
+    comparison = ServedShares(
+        application=shop,
+        clients=clients_of(shop, {(ZONE, *before.key): before}, published_values(world.entries), THREE),
+        needs={ref(): Need(demand=18, resting=dict.fromkeys(THREE, 6), follows_names=True)},
+        probes=LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono),
+        ready=counts,
+        ready_after=counts,
+        **{"after_loss": True} | fields,
+    )
+    return (
+        comparison.refusal([(ZONE, RecordChange(before=before, after=records(*map(address, gets))))])
+        is not None
+    )
+
+
+@pytest.mark.parametrize(("west", "refused"), [(1, True), (6, False)])
+def test_a_cluster_that_stays_still_serves_when_its_vantages_fall_silent(west: int, refused: bool) -> None:
+    world = fleet().judge(NORTH, VerdictKind.UNKNOWN)
+    assert is_refused(world, (NORTH,), (NORTH, WEST), {NORTH: 12, WEST: west}) is refused
+
+
+def test_clients_do_not_leave_a_disputed_cluster_for_a_dead_one() -> None:
+    world = probed(fleet(), EAST, VerdictKind.PATH_PROBLEM, OK, REFUSED)
+    assert not is_refused(world, THREE, (NORTH, WEST), {})
+    assert is_refused(world.judge(WEST, VerdictKind.DOWN), THREE, (NORTH, WEST), {})
+
+
+@pytest.mark.parametrize(
+    ("latest", "api", "refused"),
+    [
+        ((REFUSED, OK), SignalState.UNKNOWN, True),
+        ((REFUSED, OK), SignalState.UP, False),
+        ((REFUSED, OK, OK), SignalState.UNKNOWN, False),
+    ],
+)
+def test_served_clients_move_to_a_disputed_cluster_only_with_a_second_sign_of_life(
+    latest: tuple[Outcome, ...], api: SignalState, refused: bool
+) -> None:
+    world = probed(fleet(), WEST, VerdictKind.PATH_PROBLEM, *latest)
+    found = world.verdicts[WEST]
+    votes = tuple(replace(one, failures=9 * one.failures) for one in found.data.votes)
+    world.verdicts[WEST] = replace(
+        found, data=replace(found.data, votes=votes), control=replace(found.control, state=api)
+    )
+    assert is_refused(world, THREE, (NORTH, WEST), {}) is refused
+    assert not is_refused(world.judge(EAST, VerdictKind.DOWN), THREE, (NORTH, WEST), {})
+
+
+def test_a_cluster_that_answers_without_the_application_gains_no_served_clients() -> None:
+    world = fleet()
+    assert not is_refused(world, THREE, (NORTH, WEST), {WEST: 0}, after_loss=False)
+    world.verdicts["shop"] = verdict(WEST, VerdictKind.DATA_PLANE_DOWN, "shop")
+    assert is_refused(world, THREE, (NORTH, WEST), {WEST: 0}, after_loss=False)
+
+
+@pytest.mark.parametrize(("count", "refused"), [(6, True), (9, False)])
+def test_clients_leave_a_recovered_cluster_only_for_all_their_replicas(count: int, refused: bool) -> None:
+    ready = {EAST: 6, NORTH: count, WEST: count}
+    assert not is_refused(fleet(), THREE, (NORTH, WEST), ready)
+    assert is_refused(fleet(), THREE, (NORTH, WEST), ready, ready_share=RECOVERED_READY_SHARE) is refused

@@ -17,14 +17,19 @@ from failover.model.plan import Plan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, ZoneChange
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.served_shares import ServedShares
+
+RECOVERED_READY_SHARE = Fraction(9, 10)
+"""All the replicas that a cluster's clients need, apart from rounding."""
 
 
 def may_harm(plan: Plan, changes: Iterable[RecordChange], situation: GuardContext) -> bool:
     """Whether an outage response needs this check. Merely removing unreachable addresses does not."""
     if not plan.run_kind.answers_loss:
         return False
-    return any(situation.probes.answers(name) for name in plan.sources) or any(
+    probes = situation.probes
+    return any(probes.answers(name) or probes.is_reached_by_some(name) for name in plan.sources) or any(
         value not in item.before.answered
         or (item.before.weights and item.after.weight_of(value) > item.before.weight_of(value))
         for item in changes
@@ -38,11 +43,15 @@ def harm_refusal(
 ) -> Iterator[Refusal]:
     """Refuses the DNS change if clearly more clients would fail after it.
 
-    A refused step usually waits, because replicas get ready, and the next probe may have another result.
+    A refused step usually waits, because replicas get ready, and the next probe may have another result. Once the outage is
+    over, nothing justifies loading the other clusters' replicas more than usual.
     """
     plan, reading = run.plan, situation.readiness
     if reading.clients is None:
         return
+    over = bool(plan.sources) and all(
+        _has_recovered(name, application, run, situation) for name in plan.sources
+    )
     refusal = ServedShares(
         application=application,
         clients=reading.clients,
@@ -54,6 +63,7 @@ def harm_refusal(
         can_wait=True,
         overrides=plan.overrides,
         failing=dict.fromkeys(plan.sources if plan.intermittent else (), Fraction(plan.failing_percent, 100)),
+        ready_share=RECOVERED_READY_SHARE if over else MIN_READY_SHARE,
     ).refusal((change.zone, item) for item in change.changes)
     if refusal is None:
         return
@@ -73,10 +83,16 @@ def _is_out_of_date(refusal: Refusal, application: Application, run: Run, situat
     gaining = (verdict_of(ClusterName(name)) for name in refusal.evidence)
     if any(verdict is not None and verdict.kind.no_longer_serves for verdict in gaining):
         return True
-    return run.actor == AUTOMATION and any(
-        (verdict := verdict_of(name)) is not None
+    return any(_has_recovered(name, application, run, situation) for name in run.plan.sources)
+
+
+def _has_recovered(name: ClusterName, application: Application, run: Run, situation: GuardContext) -> bool:
+    """Whether a source of an automatic response to an outage serves again."""
+    return (
+        run.actor == AUTOMATION
+        and run.plan.run_kind.answers_loss
+        and (verdict := situation.judgement.of_cluster(name)) is not None
         and verdict.serves
         and still_failing(run.plan, name, situation) is None
         and situation.probes.serves(name, application)
-        for name in run.plan.sources
     )

@@ -4,7 +4,7 @@ from failover.model.ids import ClusterName, Subject
 from failover.model.observation import Outcome
 from failover.model.policy import Application, Fleet
 from failover.model.values import value_type
-from failover.model.verdict import Judgement, Verdict, VerdictKind, VoteView
+from failover.model.verdict import Judgement, SignalState, Verdict, VerdictKind, VoteView
 
 FAILED_PROBES_MIN = 2
 """A single failed probe may be a lost packet."""
@@ -24,8 +24,32 @@ class LatestProbes:
 
     def serves(self, cluster: ClusterName, application: Application) -> bool:
         """Whether clients reach the cluster, and the application's own probe, if it has one, does not fail there."""
+        return self.answers(cluster) is True and not self.application_fails(cluster, application)
+
+    def application_fails(self, cluster: ClusterName, application: Application) -> bool:
         own = self.judgement.of(Subject(cluster=cluster, application=application.name))
-        return self.answers(cluster) is True and self.is_reached(own) is not False
+        return self.is_reached(own) is False
+
+    def likely_answers(self, cluster: ClusterName) -> bool | None:
+        """Like `answers`, but where the vantages disagree, most of them decide.
+
+        Without a majority that reaches it, a cluster fails only if its API server is not known to be up either.
+        """
+        verdict = self.judgement.of_cluster(cluster)
+        if (known := self.is_reached(verdict)) is not None or verdict is None:
+            return known
+        latest = self.latest(verdict)
+        if 2 * sum(view.outcome is Outcome.OK for view in latest) > len(latest):
+            return None if verdict.kind.no_longer_serves else True
+        lasting = any(view.failures >= self.fleet.timing.fall for view in latest)
+        return False if lasting and verdict.control.state is not SignalState.UP else None
+
+    def is_reached_by_some(self, cluster: ClusterName) -> bool:
+        """Whether a vantage reaches the cluster, and no quorum contradicts it."""
+        verdict = self.judgement.of_cluster(cluster)
+        if verdict is None or verdict.kind.no_longer_serves:
+            return False
+        return any(view.outcome is Outcome.OK for view in self.latest(verdict))
 
     def is_unseen(self, cluster: ClusterName) -> bool:
         """Whether no recent probe and no verdict says anything about the cluster."""

@@ -38,6 +38,7 @@ class ServedShares:
     * `can_wait`: the check is repeated in a moment, so one failed probe of a cluster that gains clients is enough to refuse.
     * `overrides`: the safety rules that a person has overridden.
     * `failing`: the share of requests that fail in the clusters which serve only some.
+    * `ready_share`: a cluster serves all its clients with this share of the replicas that they need.
     """
 
     application: Application
@@ -50,6 +51,7 @@ class ServedShares:
     can_wait: bool = False
     overrides: Collection[str] = ()
     failing: Mapping[ClusterName, Fraction] = field(default_factory=dict)
+    ready_share: Fraction = MIN_READY_SHARE
 
     def refusal(self, changes: Iterable[tuple[ZoneName, RecordChange]]) -> Refusal | None:
         """Refuses the first change after which clearly fewer clients of its DNS name are served.
@@ -90,7 +92,7 @@ class ServedShares:
     def _refuse_secondary_removal(self, label: str, before: Clients, after: Clients) -> Refusal | None:
         """Refuses to switch off a secondary that serves while the primary fails: the provider may have sent all clients there."""
         leaving = sorted(
-            name for name in before.secondaries - after.secondaries if self._serves(name, even_unseen=True)
+            name for name in before.secondaries - after.secondaries if self._serves(name, unless_down=True)
         )
         staying = sorted({*after.shares({}), *after.secondaries}) if leaving else []
         if not staying or not all(map(self._fails, staying)):
@@ -109,17 +111,18 @@ class ServedShares:
     def _compare(self, label: str, before: Clients, after: Clients) -> Refusal | None:
         """Return a refusal if there is evidence that clearly fewer clients would be served.
 
-        A cluster that loses clients counts as serving only if probes show that. A cluster that gains clients counts as serving
-        unless probes fail. Clients never move from an unobserved cluster to a failing one, which should be evacuated first.
+        A cluster that leaves the name counts as serving only if probes show that. A cluster that gains clients counts as serving
+        unless probes fail. Clients never move from an unobserved or disputed cluster to a failing one.
         """
         baseline = next((need.resting for need in self.needs.values()), {})
         had, gets = before.shares(baseline), after.shares(baseline)
         gaining = {name for name, share in gets.items() if share > had.get(name, 0)}
-        down = sorted(filter(self._fails, gaining))
+        down = sorted(name for name in gaining if self._fails(name) or self._likely_fails(name))
+        surely = any(map(self._fails, down))
         serving = gaining.difference(down).union(
             name
             for name in had.keys() - gaining
-            if name in self.failing or self._serves(name, even_unseen=bool(down))
+            if name in self.failing or self._serves(name, unless_down=surely or name in gets)
         )
         carried_before, carried = (
             self._servable_shares(before, self.ready),
@@ -149,19 +152,36 @@ class ServedShares:
         """Whether the cluster's latest probes fail, and no person has overridden them."""
         if not PROBE_OVERRIDES.isdisjoint(self.overrides):
             return False
-        return self.probes.answers(cluster) is False or (
-            self.can_wait and self.probes.has_just_failed(cluster)
+        probes = self.probes
+        return (
+            probes.answers(cluster) is False
+            or (self.can_wait and probes.has_just_failed(cluster))
+            or (
+                self._is_empty(cluster, self.ready_after)
+                and probes.application_fails(cluster, self.application)
+            )
         )
 
-    def _serves(self, cluster: ClusterName, *, even_unseen: bool) -> bool:
-        """Whether the cluster passes its probes and is not known to lack replicas. `even_unseen`: having no probe results passes
-        too.
-        """
+    def _likely_fails(self, cluster: ClusterName) -> bool:
+        """Clients that are known to fail do not wait for the vantages to agree about another cluster."""
+        heeded = not self.failing and PROBE_OVERRIDES.isdisjoint(self.overrides)
+        return heeded and self.probes.likely_answers(cluster) is False
+
+    def _is_empty(self, cluster: ClusterName, ready: ReplicaCounts) -> bool:
         needed = (ref for ref, need in self.needs.items() if need.follows_names)
-        empty = any(self.ready.get((cluster, ref)) == 0 for ref in needed)
-        empty |= {self.ready.get((cluster, one.ref)) for one in self.application.workloads} == {0}
-        unseen = even_unseen and self.probes.is_unseen(cluster)
-        return not empty and (unseen or self.probes.serves(cluster, self.application))
+        counts = {ready.get((cluster, one.ref)) for one in self.application.workloads}
+        return counts == {0} or any(ready.get((cluster, ref)) == 0 for ref in needed)
+
+    def _serves(self, cluster: ClusterName, *, unless_down: bool) -> bool:
+        """Whether the cluster passes its probes and is not known to lack replicas. `unless_down`: one vantage that reaches it is
+        enough, and so is having no probe results.
+        """
+        probes = self.probes
+        if self._is_empty(cluster, self.ready) or probes.application_fails(cluster, self.application):
+            return False
+        if unless_down and (probes.is_unseen(cluster) or probes.is_reached_by_some(cluster)):
+            return True
+        return probes.likely_answers(cluster) is True
 
     def _servable_shares(self, clients: Clients, ready: ReplicaCounts) -> dict[ClusterName, Fraction]:
         """Return the share of each cluster's clients that its replicas can serve. Clusters whose replicas are unknown are left
@@ -172,6 +192,6 @@ class ServedShares:
             for name, needed in service(clients, need, {}, floor=self.application.floor).needed.items():
                 if needed and (name, ref) in ready:
                     found[name] = min(
-                        found.get(name, Fraction(1)), ready[name, ref] / (MIN_READY_SHARE * needed)
+                        found.get(name, Fraction(1)), ready[name, ref] / (self.ready_share * needed)
                     )
         return found
