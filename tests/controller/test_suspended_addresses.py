@@ -404,3 +404,12 @@ async def test_an_open_drain_waits_rather_than_remove_the_last_address() -> None
     ended = await fleet.ended(run)
     assert "suspended" in [one.refusal.code for one in ended.steps.values() if one.refusal], ended.sentence
     assert fleet.held.values == (SOUTH,)
+
+
+@virtual
+async def test_an_undo_does_not_wait_for_probes_of_the_dead_address() -> None:
+    fleet = await an_adaptive_fleet()
+    fleet.kill_cluster("north-1")
+    await fleet.suspend()
+    await fleet.order(100, reason=AddressReason.UNDO, wait=False)
+    await fleet.until(lambda: fleet.held.values == ALL, seconds=2, step=0.25)

@@ -113,10 +113,13 @@ CASES = {
     "failed before it took over": (fleet(fails(0.3, 90), DEAD_OUT, ready=(4, 0, 12)), "outlier 0"),
     "not compared": (fleet(fails(0.3, suspends=False)), "comparing"),
     "alike everywhere": (fleet(fails(0.3), fails(0.25), fails(0.3)), "no-better-cluster"),
-    "first signs of overload": (fleet(DEAD_OUT, STRAINED, ready=SHORT), "undo 100"),
-    "signs with all replicas": (fleet(DEAD_OUT, STRAINED), "still-failing"),
+    "first signs of overload": (fleet(DEAD_OUT, STRAINED, STRAINED, ready=SHORT), "undo 100"),
+    "signs in the busiest cluster": (fleet(DEAD_OUT, STRAINED, ready=(4, 4, 5)), "undo 100"),
+    "one lossy network": (fleet(DEAD_OUT, STRAINED | fails(0.1), ready=SHORT), "still-failing"),
+    "one cluster collapses": (fleet(DEAD_OUT, STRAINED | fails(0.8), ready=SHORT), "undo 100"),
+    "signs with all replicas": (fleet(DEAD_OUT, STRAINED, STRAINED), "still-failing"),
     "undone before": (
-        fleet(fails(1) | suspended(DEAD, 30, undone_at=NOW.wall), STRAINED, ready=SHORT),
+        fleet(fails(1) | suspended(DEAD, 30, undone_at=NOW.wall), STRAINED, STRAINED, ready=SHORT),
         "still-failing",
     ),
     "shedding after the shift": (
@@ -221,3 +224,34 @@ def test_a_return_counts_the_clients_of_addresses_that_stay_suspended(
     ready: int, south: Fields, expected: str
 ) -> None:
     assert decided(fleet(suspended(DEAD, 500), south, ready=(ready, 3, 12))) == expected
+
+
+@pytest.mark.parametrize("field", ["workloads", "other_workloads"])
+@pytest.mark.parametrize(("west", "expected"), [(12, "not-ready"), (4, "recovered 100")])
+def test_a_return_counts_the_clients_of_an_evacuated_cluster(field: str, west: int, expected: str) -> None:
+    situation = fleet(suspended(DEAD, 500), DEAD_OUT, ready=(3, 0, west))
+    north, south, last = situation.places
+    evacuated = replace(situation, places=(north, replace(south, suspension=None), last), workloads=())
+    assert decided(replace(evacuated, **{field: situation.workloads})) == expected
+
+
+@pytest.mark.parametrize(
+    ("count", "relapses", "passing_s", "expected"),
+    [
+        (1, 1, 800, "not-ready"),
+        (3, 1, 800, "recovered 100"),
+        (1, 0, 800, "recovered 100"),
+        (1, 1, 200, "recovered 100"),
+    ],
+)
+def test_a_cluster_that_was_scaled_too_low_gets_one_try(
+    count: int, relapses: int, passing_s: int, expected: str
+) -> None:
+    situation = fleet(passes(passing_s) | suspended(OUTLIER, 900, relapses=relapses))
+    (web,) = situation.workloads
+    scaled = WorkloadSupply(
+        demand=8 + count,
+        baseline={**web.baseline, "north": count},
+        states={**web.states, "north": replace(web.states["north"], wanted=count, ready=count)},
+    )
+    assert decided(replace(situation, workloads=(scaled,))) == expected

@@ -125,20 +125,20 @@ def _situation(context: Context, fleet: FleetView, application: Application) -> 
         )
         for one in clusters
     )
-    workloads = (
-        WorkloadSupply(
+    workloads = {
+        ref: WorkloadSupply(
             demand=need.demand,
             baseline=need.resting,
             states={one: state for one in clusters if (state := fleet.real_state(one, ref))},
             replaced=not need.each,
         )
         for ref, need in needs.items()
-        if need.follows_names
-    )
+    }
     return AddressSituation(
         application=application,
         places=tuple(places),
-        workloads=tuple(workloads),
+        workloads=tuple(one for ref, one in workloads.items() if needs[ref].follows_names),
+        other_workloads=tuple(one for ref, one in workloads.items() if not needs[ref].follows_names),
         ttl_s=max((held.ttl or one.ttl for one, held in clients.names.items()), default=0),
         now=now,
     )

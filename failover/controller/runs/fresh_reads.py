@@ -20,6 +20,7 @@ from failover.model.ids import ClusterName, RunId, StepId, Subject
 from failover.model.journal import AbortRequested, Entry, Run, RunState, StepFailed, StepState
 from failover.model.policy import Application
 from failover.model.steps import ChangeRecordsStep
+from failover.model.suspensions import AddressReason
 from failover.planner.clients.latest_probes import LatestProbes
 from failover.planner.clients.served_shares import PROBE_OVERRIDES
 from failover.planner.fleet_view import published_values
@@ -60,6 +61,9 @@ class FreshReads:
         application = next((one for one in context.policy.applications if one.name == step.application), None)
         if application is None or application.beside is not None or not _changes_answers(step):
             return True  # clients follow their database's writer in any case
+        orders = run.plan.addresses.get(application.name, ())
+        if orders and all(one.order.reason is AddressReason.UNDO for one in orders):
+            return True  # the address is known to fail, and every second overloads the other clusters more
         found = await self._read(run, step, application)
         run = context.runs.get(run.id, run)
         if (ending := self._ending(run, step, found)) is not None:

@@ -156,6 +156,10 @@ def readiness_refusals(
 
 
 def _is_down(application: Application, cluster: ClusterName, situation: GuardContext) -> bool:
+    """Whether the cluster's replicas serve nobody. That includes a cluster which is suspended, even if it answers."""
+    standing = situation.suspensions.get((application.name, cluster))
+    if standing is not None and standing.active and standing.settled and not standing.percent:
+        return True
     verdict = situation.judgement.of_cluster(cluster)
     if verdict is not None and verdict.kind.no_longer_serves:
         return True

@@ -27,6 +27,12 @@ def relative_load(workload: WorkloadSupply, place: AddressPlace, clients: float)
     return needed / ready if ready else float("inf") if needed else 0.0
 
 
+def highest_load(situation: AddressSituation, place: AddressPlace, clients: float) -> float:
+    """The highest `relative_load` among the workloads that were read there."""
+    known = (one for one in situation.workloads if place.cluster in one.states)
+    return max((relative_load(one, place, clients) for one in known), default=0.0)
+
+
 def has_taken_over(place: AddressPlace) -> bool:
     return place.clients > ROUNDING * place.usual_clients
 

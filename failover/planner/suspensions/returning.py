@@ -3,8 +3,9 @@
 from failover.model.suspension_waits import SuspensionWait, SuspensionWaitCause
 from failover.model.suspensions import AddressOrder, AddressReason, Suspension
 from failover.model.time import exponential_backoff_s
+from failover.model.values import replace
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
-from failover.planner.suspensions.load import relative_load, short_workloads
+from failover.planner.suspensions.load import highest_load, short_workloads
 from failover.planner.suspensions.situation import (
     CLEARLY_TIMES,
     AddressPlace,
@@ -35,14 +36,49 @@ def decide_return(
 
 
 def _would_be_swamped(situation: AddressSituation, place: AddressPlace, percent: int) -> bool:
-    """Whether the place would also inherit too many clients of the addresses that stay suspended. Those that are due return too."""
+    """Whether the place would inherit too many clients of the clusters that stay out of DNS, and more than the others bear now."""
     absent = sum(
         one.usual_clients
         for one in situation.places
-        if one is not place and not one.clients and one.suspension and one.suspension.active
-        if isinstance(_decide_when_proven(situation, one, one.suspension), SuspensionWait)
+        if one is not place and not one.clients and not _is_due(situation, one)
     )
-    return round(_load(situation, place, percent) * MIN_READY_SHARE + absent, 6) > 1
+    if absent and not situation.workloads:  # any of the others may be the one that answers the clients
+        here = (one for one in situation.other_workloads if one.baseline.get(place.cluster))
+        situation = replace(situation, workloads=tuple(here))
+    borne = min((highest_load(situation, one, one.clients) for one in situation.others(place)), default=0.0)
+    return round(_load(situation, place, percent) / max(1 / MIN_READY_SHARE, borne) + absent, 6) > 1
+
+
+def _is_due(situation: AddressSituation, place: AddressPlace) -> bool:
+    last = place.suspension
+    return bool(
+        last and last.active and isinstance(_decide_when_proven(situation, place, last), AddressOrder)
+    )
+
+
+def _why_too_small(situation: AddressSituation, place: AddressPlace, standing: Suspension) -> str:
+    """Describes a cluster that relapsed under its clients, passed once they had left, and has far too few replicas for them.
+
+    Its baseline proves nothing then, because scaling a cluster down by hand lowers that too.
+    """
+    passing = place.health.passing_since_mono
+    if (
+        passing is None
+        or standing.percent
+        or not standing.relapses
+        or standing.cause is not AddressReason.OUTLIER
+    ):
+        return ""
+    if situation.seconds_since(standing.since) - (situation.now.mono - passing) > situation.watch_s:
+        return ""
+    for one in situation.workloads:
+        state, needed = one.states.get(place.cluster), place.usual_clients * one.demand
+        if state and not state.autoscaler and state.wanted < round(needed * MIN_READY_SHARE, 6):
+            return (
+                f"it passes its checks only without clients, and {state.ref} is scaled to {state.wanted} there, "
+                f"while its share of the clients needs at least {round(needed)} replicas"
+            )
+    return ""
 
 
 def _decide_when_proven(
@@ -52,8 +88,8 @@ def _decide_when_proven(
         return SuspensionWait(cause=SuspensionWaitCause.STILL_FAILING, sentence="its checks do not pass yet")
     later = (one for one in RETURN_STAGES if one > standing.percent)
     percent = min(later, default=100) if standing.has_weights else 100
-    if place.other_version:
-        return SuspensionWait(cause=SuspensionWaitCause.NOT_READY, sentence=place.other_version)
+    if why := place.other_version or _why_too_small(situation, place, standing):
+        return SuspensionWait(cause=SuspensionWaitCause.NOT_READY, sentence=why)
     if _load(situation, place, percent) * MIN_READY_SHARE > 1:
         return SuspensionWait(
             cause=SuspensionWaitCause.NOT_READY,
@@ -88,9 +124,7 @@ def return_order(
 
 
 def _load(situation: AddressSituation, place: AddressPlace, percent: int) -> float:
-    clients = place.usual_clients * percent / 100
-    known = (one for one in situation.workloads if place.cluster in one.states)
-    return max((relative_load(one, place, clients) for one in known), default=0.0)
+    return highest_load(situation, place, place.usual_clients * percent / 100)
 
 
 def _is_needed(situation: AddressSituation, place: AddressPlace, standing: Suspension) -> bool:

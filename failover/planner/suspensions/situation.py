@@ -73,6 +73,8 @@ class AddressSituation:
     workloads: tuple[WorkloadSupply, ...]
     ttl_s: float
     now: Now
+    other_workloads: tuple[WorkloadSupply, ...] = ()
+    """Those that may also serve the clients of other clusters, such as through a mesh."""
 
     @property
     def watch_s(self) -> float:

@@ -2,7 +2,13 @@
 
 from failover.model.suspensions import RELAPSE_WINDOW_S, AddressReason, Suspension
 from failover.model.values import replace
-from failover.planner.suspensions.load import QUICK_START_S, is_overloaded, pod_start_s, short_workloads
+from failover.planner.suspensions.load import (
+    QUICK_START_S,
+    highest_load,
+    is_overloaded,
+    pod_start_s,
+    short_workloads,
+)
 from failover.planner.suspensions.situation import AddressPlace, AddressSituation, ShiftStart, failing_share
 
 FELT_FROM = 0.1
@@ -88,6 +94,18 @@ def _overload(
     signs = [
         one.cluster
         for one in gaining
-        if one.strained or _ready(situation, one) < start.ready.get(one.cluster, 0)
+        if _is_strained_by_load(situation, one, gaining, place)
+        or _ready(situation, one) < start.ready.get(one.cluster, 0)
     ]
     return f"signs of overload in {', '.join(signs)}, whose new replicas are not ready" if signs else ""
+
+
+def _is_strained_by_load(
+    situation: AddressSituation, place: AddressPlace, gaining: list[AddressPlace], dead: AddressPlace
+) -> bool:
+    """Mild trouble is a cluster's own, such as a lossy network, unless most clusters with at least its load share it."""
+    if not place.strained:
+        return False
+    load = highest_load(situation, place, place.clients)
+    peers = [one for one in gaining if highest_load(situation, one, one.clients) >= load]
+    return place.failing > dead.usual_clients or 2 * sum(one.strained for one in peers) > len(peers)
