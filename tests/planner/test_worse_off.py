@@ -280,6 +280,7 @@ def test_served_clients_move_to_a_disputed_cluster_only_with_a_second_sign_of_li
 def test_a_cluster_that_answers_without_the_application_gains_no_served_clients() -> None:
     world = fleet()
     assert not is_refused(world, THREE, (NORTH, WEST), {WEST: 0}, after_loss=False)
+    assert is_refused(world, THREE, (NORTH, WEST), {WEST: 0}, after_loss=False, failing_checks={WEST})
     world.verdicts["shop"] = verdict(WEST, VerdictKind.DATA_PLANE_DOWN, "shop")
     assert is_refused(world, THREE, (NORTH, WEST), {WEST: 0}, after_loss=False)
 

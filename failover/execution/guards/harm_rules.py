@@ -17,6 +17,7 @@ from failover.model.plan import Plan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, ZoneChange
+from failover.model.service import ServiceReader
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.served_shares import ServedShares
 
@@ -63,6 +64,12 @@ def harm_refusal(
         can_wait=True,
         overrides=plan.overrides,
         failing=dict.fromkeys(plan.sources if plan.intermittent else (), Fraction(plan.failing_percent, 100)),
+        failing_checks={
+            name
+            for (name, _), ready in reading.last_ready.items()
+            if not ready and name in application.clusters
+            if situation.service_of(application.name, name, None).failure_for(ServiceReader.PLAN)
+        },
         ready_share=RECOVERED_READY_SHARE if over else MIN_READY_SHARE,
     ).refusal((change.zone, item) for item in change.changes)
     if refusal is None:

@@ -30,6 +30,11 @@ class LatestProbes:
         own = self.judgement.of(Subject(cluster=cluster, application=application.name))
         return self.is_reached(own) is False
 
+    def application_lacks_passes(self, cluster: ClusterName, application: Application) -> bool:
+        """Whether the application has a probe of its own, which does not show that it serves there."""
+        own = self.judgement.of(Subject(cluster=cluster, application=application.name))
+        return own is not None and not self.is_reached(own)
+
     def likely_answers(self, cluster: ClusterName) -> bool | None:
         """Like `answers`, but where the vantages disagree, most of them decide.
 

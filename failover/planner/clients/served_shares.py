@@ -38,6 +38,7 @@ class ServedShares:
     * `can_wait`: the check is repeated in a moment, so one failed probe of a cluster that gains clients is enough to refuse.
     * `overrides`: the safety rules that a person has overridden.
     * `failing`: the share of requests that fail in the clusters which serve only some.
+    * `failing_checks`: the clusters in which the application's requests were measured to fail.
     * `ready_share`: a cluster serves all its clients with this share of the replicas that they need.
     """
 
@@ -51,6 +52,7 @@ class ServedShares:
     can_wait: bool = False
     overrides: Collection[str] = ()
     failing: Mapping[ClusterName, Fraction] = field(default_factory=dict)
+    failing_checks: Collection[ClusterName] = ()
     ready_share: Fraction = MIN_READY_SHARE
 
     def refusal(self, changes: Iterable[tuple[ZoneName, RecordChange]]) -> Refusal | None:
@@ -158,7 +160,10 @@ class ServedShares:
             or (self.can_wait and probes.has_just_failed(cluster))
             or (
                 self._is_empty(cluster, self.ready_after)
-                and probes.application_fails(cluster, self.application)
+                and (
+                    cluster in self.failing_checks
+                    or probes.application_lacks_passes(cluster, self.application)
+                )
             )
         )
 
