@@ -10,7 +10,8 @@ from failover.planner.clients.load import proven_load
 from failover.planner.desired.drift import find_drift
 from failover.planner.desired.overload import Load
 from tests.planner.fleet import EAST, NORTH, THREE, WEST
-from tests.planner.test_target import shop
+from tests.planner.test_replicas_follow_clients import shop as listing
+from tests.planner.test_target import differences, shop
 from tests.planner.whole.stage import Stage
 
 
@@ -95,3 +96,11 @@ def test_the_only_workload_has_clients_although_its_manifests_have_no_service() 
     (app,) = stage.apps
     stage.apps[0] = replace(app, parts=(replace(app.parts[0], selected=False),))
     assert overloaded(load_of(stage, dict.fromkeys(THREE, 4))) == {WEST: (1, 4)}
+
+
+def test_status_offers_a_sync_for_the_clients_of_clusters_that_have_left_the_name() -> None:
+    stage = listing(WEST)
+    stage.published["shop"] = {WEST}
+    assert differences(stage) == ["too-few-replicas"]
+    stage.sync()
+    assert (stage.table()[WEST], differences(stage)) == ((12,), [])

@@ -22,6 +22,7 @@ from failover.model.snapshot import Snapshot
 from failover.model.text import join_abbreviated
 from failover.model.verdict import VerdictKind
 from failover.model.zones import DNSName
+from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.desired.difference import DriftItem
 from failover.planner.desired.dns_drift import dns_name_drift, former_name_drift
 from failover.planner.desired.missing_workloads import missing_sentence, missing_workloads
@@ -116,7 +117,10 @@ def find_drift(
     for application in fleet.policy.applications:
         running = current_targets(fleet, application, frozenset())
         duties = duties_after(fleet, application, running)
-        at_rest = application.name in busy or all(one.at_rest for one in running.values())
+        at_rest = application.name in busy or (
+            all(one.at_rest for one in running.values())
+            and not _is_overloaded_by_delisting(fleet, application, running)
+        )
         targets = (
             running
             if at_rest and not partially_running_now(fleet, application)
@@ -151,6 +155,13 @@ def find_drift(
         differences += former_name_drift(fleet, application)
         found[application.name] = (desired, tuple(differences))
     return found
+
+
+def _is_overloaded_by_delisting(fleet: FleetView, application: Application, running: Targets) -> bool:
+    """Whether the baseline cannot carry the clients of a cluster that the policy has taken out of DNS. A `sync` adds replicas."""
+    return any(delisted_clusters(fleet, application, one) for one in application.workloads) and any(
+        one.overloaded for one in loads_of(fleet, application, running).values()
+    )
 
 
 def _targets(fleet: FleetView, application: Application, capacity: FleetCapacity) -> Targets:
@@ -195,7 +206,11 @@ def _desired_state(
         starved=(*starved, *overloaded.values()),
         loads=loads,
         rebalancing_helps=bool(overloaded)
-        and all(one.at_rest for one in targets.values())
+        and all(
+            one.at_rest
+            or not (one.stuck or one.has_absent_baseline or fleet.snapshot.away or fleet.snapshot.busy)
+            for one in targets.values()
+        )
         and rebalancing_helps(fleet, application, overloaded, capacity),
         lopsided=tuple(undersized_clusters(fleet, application, targets)),
         unclear=tuple(unclear_replicas(targets)),

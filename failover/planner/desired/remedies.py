@@ -49,10 +49,12 @@ def without_futile_sync(
 def rebalancing_helps(
     fleet: FleetView, application: Application, clusters: Collection[ClusterName], capacity: FleetCapacity
 ) -> bool:
-    """Whether `failover rebalance` would add replicas in one of these clusters."""
+    """Whether `failover rebalance` would add replicas in one of these clusters, or empty it."""
     moves = fleet.policy.guards.rebalance_moves
     (part,) = plan_rebalance(fleet, (application,), usable_capacity(fleet, ()), capacity.refusals, moves)
     return any(
-        isinstance(step, ScaleStep) and step.cluster in clusters and step.after > step.before
+        isinstance(step, ScaleStep)
+        and step.cluster in clusters
+        and (step.after > step.before or not step.after)
         for step in part.steps
     )

@@ -13,6 +13,7 @@ from failover.model.policy import Application
 from failover.model.ratios import product
 from failover.model.text import counted, join_abbreviated
 from failover.model.values import value_type
+from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
@@ -190,6 +191,8 @@ def _workload_drift(fleet: FleetView, application: Application, target: Target) 
         )
     total = target.replicas.total
     if (missing := sum(more.values()) - sum(fewer.values()) + target.unplaced) > 0:
+        if delisted_clusters(fleet, application, target.workload):
+            total = max(total, sum(target.goal.values()))
         running = min(total - missing, sum(target.goal.values()) - sum(one.added for one in changes))
         return (
             "too-few-replicas",
