@@ -86,7 +86,11 @@ def takeover_of(world: TrueState, ref: WorkloadRef) -> dict[str, int]:
         if left not in shares and (ref == main or {ref, main} <= set(world.parts)):
             idle = max(world.wanted(left, ref), world.initial_replicas(left, ref))
             others = sorted(shares.keys() & world.clusters.keys())
-            return {name: ceil(idle / len(others)) for name in others}
+            # A standby that stands in for that cluster has no replicas of its own for its share.
+            return {
+                name: ceil(idle / len(others)) if world.initial_replicas(name, ref) else idle
+                for name in others
+            }
     return {}
 
 
