@@ -6,13 +6,16 @@ from fractions import Fraction
 import pytest
 
 from failover.model.ids import ClusterName
+from failover.model.policy import PlacementRule
+from failover.model.snapshot import Snapshot
 from failover.planner.clients.load import proven_load
 from failover.planner.desired.drift import find_drift
 from failover.planner.desired.overload import Load
 from tests.planner.fleet import EAST, NORTH, THREE, WEST
+from tests.planner.test_replicas_follow_clients import Shop
 from tests.planner.test_replicas_follow_clients import shop as listing
 from tests.planner.test_target import differences, shop
-from tests.planner.whole.stage import Stage
+from tests.planner.whole.stage import App, Part, Stage
 
 
 def shares(east: int, west: int) -> dict[ClusterName, Fraction]:
@@ -104,3 +107,22 @@ def test_status_offers_a_sync_for_the_clients_of_clusters_that_have_left_the_nam
     assert differences(stage) == ["too-few-replicas"]
     stage.sync()
     assert (stage.table()[WEST], differences(stage)) == ((12,), [])
+
+
+class WithStandby(Shop):
+    @property
+    def snapshot(self) -> Snapshot:
+        whole = super().snapshot
+        return replace(whole, usual={key: {EAST: 4, NORTH: 4} for key in whole.usual})
+
+
+def test_a_standby_stands_in_for_a_delisted_cluster_if_the_other_is_at_its_maximum() -> None:
+    homes = (PlacementRule(cluster=name, max_replicas=5) for name in (EAST, NORTH))
+    stage = WithStandby([App((Part("web", 8),), rules=(*homes, PlacementRule(cluster=WEST, group=1)))])
+    stage.start()
+    stage.listed, stage.published["shop"] = (NORTH, WEST), {NORTH}
+    stage.sync()
+    assert (stage.table()[WEST], stage.published["shop"], differences(stage)) == ((4,), {NORTH, WEST}, [])
+    stage.listed = THREE
+    stage.sync()
+    assert (stage.table(), stage.published["shop"]) == ({EAST: (4,), NORTH: (4,)}, {EAST, NORTH})

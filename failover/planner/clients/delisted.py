@@ -5,11 +5,13 @@ The baseline stays: those are replacement replicas, which are removed if `west` 
 """
 
 from collections.abc import Collection, Mapping
+from fractions import Fraction
 from math import ceil
 
 from failover.model.dns_names import canonical_value
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload
+from failover.planner.clients.load import least_replicas
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.clients import Clients
@@ -76,5 +78,24 @@ def takeover_replicas(
     moved = sum(count for name, count in usual.items() if name not in reached)
     shares = clients.baseline_shares({name: need.resting.get(name, 0) for name in reached}, beside=reached)
     return {
-        name: ceil(min(share * load, usual.get(name, 0) + share * moved)) for name, share in shares.items()
+        name: ceil(min(share * load, usual.get(name, load) + share * moved)) for name, share in shares.items()
     }
+
+
+def exceeds_maximums(fleet: FleetView, application: Application) -> bool:
+    """Whether the clients of delisted clusters overload a cluster with baseline replicas even at its placement's `max`."""
+    listed = clients_in(fleet, application).listed
+    for workload in (one for one in application.workloads if delisted_clusters(fleet, application, one)):
+        homes = [
+            name
+            for name, count in need_of(fleet, application, workload).resting.items()
+            if count and name in listed
+        ]
+        wanted = takeover_replicas(fleet, application, workload, homes)
+        if any(
+            rule.max_replicas is not None
+            and rule.max_replicas < least_replicas(Fraction(wanted.get(rule.cluster, 0)))
+            for rule in workload.placement
+        ):
+            return True
+    return False

@@ -26,6 +26,7 @@ from failover.planner.target.late_starts import refuse_undelivered
 from failover.planner.target.missing import move_stuck, place_missing
 from failover.planner.target.reverted import restore_reverted
 from failover.planner.target.shares import replace_delisted, scale_to_client_share, service_of
+from failover.planner.target.standbys import start_standby
 from failover.planner.target.target import (
     Target,
     Targets,
@@ -72,6 +73,8 @@ def grow_targets(fleet: FleetView, application: Application, capacity: FleetCapa
     if delisted := {
         name for one in application.workloads for name in delisted_clusters(fleet, application, one)
     }:
+        if kind is RunKind.SYNC and delisted.isdisjoint(published_in(fleet, application)):
+            start_standby(fleet, application, targets, capacity)
         reached = clusters_with_clients(fleet, application, duties_after(fleet, application, targets))
         reached |= delisted & published_in(fleet, application)
         replace_delisted(fleet, application, targets, reached, capacity)

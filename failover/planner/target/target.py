@@ -15,7 +15,7 @@ from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.values import replace
-from failover.planner.clients.delisted import delisted_clusters, takeover_replicas
+from failover.planner.clients.delisted import delisted_clusters, exceeds_maximums, takeover_replicas
 from failover.planner.clients.floor import floor_replicas
 from failover.planner.clients.minimums import raise_to_minimums, usual_minimums
 from failover.planner.clients.needs import clients_in
@@ -198,14 +198,15 @@ def may_grow(
 def takeover_of(
     fleet: FleetView, application: Application, target: Target, reached: Collection[ClusterName]
 ) -> Mapping[ClusterName, int]:
-    """The target's `takeover_replicas`. A cluster without baseline replicas takes a share only while it stands in for a lost one."""
+    """The target's `takeover_replicas`. A cluster without baseline replicas takes a share only if the others are lost or too small."""
     if target.single or not (delisted := delisted_clusters(fleet, application, target.workload)):
         return {}
+    standbys_serve = target.has_absent_baseline or exceeds_maximums(fleet, application)
     staying = [
         name
         for name in reached
         if name in delisted
-        or (target.goal.get(name) and (target.replicas.at(name).resting or target.has_absent_baseline))
+        or (target.goal.get(name) and (target.replicas.at(name).resting or standbys_serve))
     ]
     return takeover_replicas(fleet, application, target.workload, staying)
 
@@ -232,7 +233,7 @@ def remove_replacements(
     if runs_in_each(fleet, target.workload):
         goal |= (
             {}
-            if target.has_absent_baseline or suspended
+            if target.has_absent_baseline or suspended or exceeds_maximums(fleet, application)
             else {name: rows.at(name).resting for name in raised}
         )
         return
