@@ -120,7 +120,7 @@ def test_a_short_suspension_is_shown_everywhere_and_pages_nobody(capsys: pytest.
         )
         page = str(overview_page(status, None, seconds_of(status["at"])))
         assert (told in page, f"{WEST} suspended" in page) == (True, True)
-        gauges, figures = CollectorRegistry(), outage.leader.conditions._figures
+        gauges, figures = CollectorRegistry(), outage.leader.conditions.figures
         StateGauges(gauges).emit(
             TelemetryEvent(name=FIGURES, at=outage.leader.context.now().wall, sentence="", fields=figures)
         )

@@ -24,7 +24,7 @@ metadata: {name: failover, namespace: {{ .Release.Namespace }}, labels: {{ toJso
 spec:
   selector:
     matchLabels: {{- include "failover.labels" (list . "controller") | nindent 6 }}
-  endpoints: [{port: metrics}]
+  endpoints: [{port: metrics, interval: 15s}]
 {{- end }}
 {{- if and .Values.alertRules.enabled .Values.controller.enabled }}
 ---

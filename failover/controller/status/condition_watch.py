@@ -54,7 +54,7 @@ class ConditionWatch:
         self._context, self._status, self._every_s, self._observe = context, status, every_s, observe
         self.conditions: dict[tuple[str, str], Condition] = {}
         self._paged: dict[tuple[str, str], float] = {}
-        self._figures: tuple[tuple[str, str], ...] = ()
+        self.figures: tuple[tuple[str, str], ...] = ()
         self._seen: object = None
         self._checked_at = self._rests_until = float("-inf")
 
@@ -160,8 +160,8 @@ class ConditionWatch:
             *(_share_metrics(self._context.shares.points) if acting else ()),
             *(_drill_metrics(status["drills"]) if acting and "drills" in status else ()),
         )
-        if figures != self._figures:
-            self._figures = figures
+        if figures != self.figures:
+            self.figures = figures
             self._context.ports.telemetry.emit(
                 TelemetryEvent(name=FIGURES, at=self._context.now().wall, sentence="", fields=figures)
             )

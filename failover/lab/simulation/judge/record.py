@@ -65,6 +65,8 @@ class Second(NamedTuple):
     * `broken`: whether a cluster is down or returns errors, or the database does not have exactly one writer.
     * `writers`: the database members that accept writes.
     * `reference`: by application, the share that would fail under the reference operator; None if it was not measured.
+    * `leader_known`: whether a running controller believes that there is a leader, as a standby does for seconds after a crash.
+    * `outage_suspected`: whether the metrics show a failing application, or a region that cannot be judged.
     """
 
     at: float
@@ -75,6 +77,8 @@ class Second(NamedTuple):
     broken: bool = False
     writers: tuple[str, ...] = ()
     reference: Mapping[str, float] | None = None
+    leader_known: bool = False
+    outage_suspected: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -20,10 +20,8 @@ DETECTION_S = 75
 """Seconds allowed for detection: a confirmed verdict or a minute of failed checks, plus one evaluation of the conditions."""
 SECONDS_LATE_S = 15
 """A page that is late by no more than this is a lesser finding."""
-GAP_S, GAPS_WITHIN_S = 30, 120
-"""The shipped alert `FailoverNoActingController` pages after 30 s without a leader, once the last two minutes already include 30 s
-without one.
-"""
+GAP_S, GAP_IN_OUTAGE_S, GAPS_WITHIN_S, OUTAGE_WITHIN_S = 60, 15, 120, 60
+"""The numbers of the shipped alert `FailoverNoActingController`."""
 HARM_S = 10
 SCRAPE_S = 15
 """Prometheus may miss a condition that lasts less than one scrape interval."""
@@ -56,15 +54,21 @@ def _fails(second: Second, application: str) -> bool:
     return sum(second.failures[application]) >= FAILING_SHARE
 
 
+def no_leader_alert(seconds: Sequence[Second]) -> Iterator[bool]:
+    """For each second: whether `FailoverNoActingController` fires."""
+    absent = [one.word is None and not one.leader_known for one in seconds]
+    for end, is_absent in enumerate(absent, 1):
+        gaps_s = sum(absent[max(0, end - GAPS_WITHIN_S) : end]) if is_absent else 0
+        yield gaps_s > GAP_S or (
+            gaps_s > GAP_IN_OUTAGE_S
+            and any(one.outage_suspected for one in seconds[max(0, end - OUTAGE_WITHIN_S) : end])
+        )
+
+
 def _paged(seconds: Sequence[Second]) -> list[bool]:
     """For each second: whether a page is open at a receiver, or a shipped alert rule of severity `page` fires."""
-    absent = [one.word is None for one in seconds]
-    pending = (
-        is_absent and sum(absent[max(0, index - GAPS_WITHIN_S) : index + 1]) >= GAP_S
-        for index, is_absent in enumerate(absent)
-    )
-    firing = {index for stretch in stretches(pending) for index in stretch[GAP_S:]}
-    return [bool(one.pages or one.received) or index in firing for index, one in enumerate(seconds)]
+    alerts = zip(seconds, no_leader_alert(seconds), strict=True)
+    return [bool(one.pages or one.received) or fires for one, fires in alerts]
 
 
 def _describe(seconds: Sequence[Second], application: str) -> str:

@@ -2,7 +2,7 @@
 
 The rules in `rules.py`, called the "judge", later search this record for harm to clients and for missing or needless pages.
 From the controller, the `Witness` reads only what people see: the first word of `failover status`, such as OK, and the
-conditions that page.
+metrics that the alert rules read.
 """
 
 import asyncio
@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
 
+from failover.controller.app import Controller
 from failover.lab.simulation import trace
 from failover.lab.simulation.autoscalers import MANAGER
 from failover.lab.simulation.faults import FAULTS
@@ -59,6 +60,26 @@ def _adds_replicas(event: trace.Applied) -> bool:
 
 def _runs_pods(item: object) -> bool:
     return isinstance(item, dict) and "template" in (item.get("spec") or {})
+
+
+def _status_word_and_pages(running: list[Controller]) -> tuple[str | None, frozenset[str]]:
+    """The first word of `status`, and the paging conditions of each controller that fires `FailoverPage`."""
+    word, pages = None, set[str]()
+    for controller in running:
+        conditions = controller.conditions.conditions.values()
+        paging = [one for one in conditions if one.severity is Severity.PAGE]
+        if controller.conditions.pages.open or any(one.code == "journal" for one in paging):
+            pages |= {f"{one.code}/{one.subject}" for one in paging}
+        if word is None and controller.acting:
+            word = STATUS_WORDS.get(min((one.rank for one in conditions), default=Rank.NONE), "WARNING")
+    return word, frozenset(pages)
+
+
+def _suspects_outage(controller: Controller) -> bool:
+    watch = controller.conditions
+    return any(code == "not-judged" and region for code, region in watch.conditions) or any(
+        (f"service:{name}/failing", "1") in watch.figures for name in MAIN_WORKLOADS
+    )
 
 
 class Witness:
@@ -116,7 +137,12 @@ class Witness:
         if world.database is not None and world.database.strays:  # a person has promoted a copy by hand
             self._record_accepted_risk(loss=True, second_writer=True)
         unwell = any(one.answers < 1 for endpoints in self._endpoints.values() for one in endpoints.values())
-        word, pages = self._status_word_and_pages()
+        running = [
+            one.controller
+            for one in world.processes
+            if one.controller and one.alive and one.clock.running.is_set()
+        ]
+        word, pages = _status_word_and_pages(running)
         self.record.seconds.append(
             Second(
                 at=world.mono,
@@ -127,25 +153,13 @@ class Witness:
                 broken=unwell or (world.database is not None and len(writers) != 1),
                 writers=writers,
                 reference=self._reference.measure(self._endpoints, demands) if self._reference else None,
+                leader_known=any(one.election.knows_leader() for one in running),
+                outage_suspected=any(map(_suspects_outage, running)),
             )
         )
         for watcher in self.each_second:
             watcher()
         asyncio.get_running_loop().call_later(1.0, self._take_snapshot)
-
-    def _status_word_and_pages(self) -> tuple[str | None, frozenset[str]]:
-        """The first word of `status`, and the paging conditions of each running controller that fires `FailoverPage`."""
-        word, pages = None, set[str]()
-        for process in self._world.processes:
-            if process.controller is None or not process.alive or not process.clock.running.is_set():
-                continue
-            conditions = process.controller.conditions.conditions.values()
-            paging = [one for one in conditions if one.severity is Severity.PAGE]
-            if process.controller.conditions.pages.open or any(one.code == "journal" for one in paging):
-                pages |= {f"{one.code}/{one.subject}" for one in paging}
-            if word is None and process.controller.acting:
-                word = STATUS_WORDS.get(min((one.rank for one in conditions), default=Rank.NONE), "WARNING")
-        return word, frozenset(pages)
 
     def see(self, event: trace.Event) -> None:
         """Record one simulation event, if it is a new zone version, a controller's change, a fault or an operator's command."""
