@@ -12,7 +12,7 @@ from failover.execution.journal.run_history import RunHistory
 from failover.health.service.clock import FailureClock, advanced, resumed, timed
 from failover.health.service.evidence import PlaceEvidence, outage_of
 from failover.health.service.merge import Onsets, assess_application, assess_place
-from failover.health.service.onset import Onset
+from failover.health.service.onset import GAP_S, HIDDEN_S, Onset, after_stall
 from failover.health.service.suspension import SuspensionRule
 from failover.model.checks import CheckFinding
 from failover.model.ids import ApplicationName, ClusterName, Subject
@@ -47,6 +47,7 @@ class Services:
         self._published: Mapping[ApplicationName, Collection[ClusterName]] = {}
         self._alike_mono: dict[ApplicationName, float] = {}
         self._adaptive_in: tuple[Policy | None, frozenset[ApplicationName]] = (None, frozenset())
+        self._advanced_at = -inf
         self._empty: Collection[ApplicationPlace] = ()
         self._shortages: Mapping[ApplicationPlace, tuple[int, int]] = {}
 
@@ -117,6 +118,7 @@ class Services:
         applications, now = self._from.policy.applications, self._from.now().mono
         self._published = {one.name: published[one.name] for one in applications if one.dns}
         self._empty, self._shortages = empty, shortages
+        self._bridge_stall(now)
         found = {one.name: self._assess(one, now, cached) for one in applications}
         self._onsets = {name: onsets for name, (_, onsets) in found.items() if onsets}
         self._alike_mono |= {name: now for name, (health, _) in found.items() if health.everywhere}
@@ -126,6 +128,15 @@ class Services:
             if (clock := advanced(self.clocks.get(name), health, onsets, now))
         }
         return {name: timed(health, self.clocks.get(name), now) for name, (health, _) in found.items()}
+
+    def _bridge_stall(self, now: float) -> None:
+        """Time in which this process did not run ends no failure. As for a new leader, the checks must report first."""
+        last, self._advanced_at = self._advanced_at, now
+        if GAP_S < now - last <= HIDDEN_S:
+            self._onsets = {
+                name: {cluster: after_stall(one, last, now) for cluster, one in onsets.items()}
+                for name, onsets in self._onsets.items()
+            }
 
     def due(self) -> list[ApplicationName]:
         """The applications whose clock has reached the time for a page."""

@@ -8,7 +8,7 @@ from failover.controller.status.start_time import StableStartTime
 from failover.model.ids import ClusterName
 from failover.model.time import Now
 from failover.model.timing import Timing
-from failover.model.verdict import Judgement, Verdict, VerdictKind, Vote
+from failover.model.verdict import Judgement, Verdict, VerdictKind, Vote, WarmUp
 
 RECENT_S = 10.0
 """A successful probe ends a confirmed loss even if it came up to this many seconds before the loss was last seen."""
@@ -37,6 +37,14 @@ def _is_voted_down(verdict: Verdict) -> bool:
 
 def _has_answered_since(verdict: Verdict, mono: float) -> bool:
     return verdict.last_success_mono is not None and verdict.last_success_mono >= mono
+
+
+def _start(verdict: Verdict, warm_up: WarmUp | None, now: Now) -> Now:
+    """A cluster that is found failing after the controller's absence may have failed ever since its last answer."""
+    last = verdict.last_success_mono
+    if last is None or warm_up is None or warm_up.cause not in ("stall", "leadership"):
+        return now
+    return Now(wall=now.wall_of(last), mono=last) if now.wall_of(last) < warm_up.since else now
 
 
 class Unserved:
@@ -71,7 +79,10 @@ class Unserved:
         self._lost_at = {name: at for name, at in self._lost_at.items() if name in unseen}
         self._failed = {name for name, one in unseen.items() if _is_voted_down(one) or name in self._failed}
         counted = unseen if judgement.warm_up is None else self._failed
-        self._since = {name: self._since.get(name) or StableStartTime(now) for name in counted}
+        self._since = {
+            name: self._since.get(name) or StableStartTime(_start(unseen[name], judgement.warm_up, now))
+            for name in counted
+        }
         self._down_at |= {name: now.mono for name, one in unseen.items() if one.kind.no_longer_serves}
         self._down_at = {
             name: at for name, at in self._down_at.items() if name in unseen and now.mono - at < AGREEING_S

@@ -58,3 +58,8 @@ def inherited(since: float, seen_at: float, now: float, *, shortage: bool, moved
     if now - seen_at > HIDDEN_S:
         return None
     return Onset(since=since, seen_at=seen_at, possible_at=now + RELEARN_S, shortage=shortage, moved=moved)
+
+
+def after_stall(onset: Onset, stalled_at: float, now: float) -> Onset:
+    """The onset once the controller runs again. A failure that had ended before gains no time."""
+    return replace(onset, possible_at=now + RELEARN_S) if onset.seen_at >= stalled_at else onset
