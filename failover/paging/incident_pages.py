@@ -41,6 +41,8 @@ NEXT_ATTEMPT_S = 10.0
 RECOVERY_S = 30.0
 """Vantages find a cluster healthy within this time of its first answer."""
 UNCONFIRMED_AFTER_S = 90.0
+AFTERMATH_S = 120.0
+"""For this long after its cause, a page also stands for the incident's other failures. Then they page under their own name."""
 
 
 def incident_pages(
@@ -92,13 +94,14 @@ class IncidentPager:
         self._status, self._row, self._sent, self._anyone_paged = status, row, sent, anyone_paged
         self._causes = causes
         self._paging = [one for one in causes if one.severity is Severity.PAGE]
+        self._outlived = {one.key for one in sent if self._has_outlived_its_cause(one)}
 
     def pages(self) -> Iterator[PagingAlert]:
         """Of several pages with one key, the first counts."""
         decisions = list(self._decisions())
         yield from decisions
         yield from (self._refreshed(one) for one in self._sent if self._stays_open(one))
-        told = [*self._sent, *decisions]
+        told = [*(one for one in self._sent if one.key not in self._outlived), *decisions]
         for cause in sorted(self._paging, key=lambda one: not self._is_lost(one)):
             if (news := self._news(cause, told)) is not None:
                 page = self._page(cause, news)
@@ -106,6 +109,17 @@ class IncidentPager:
                     page = replace(page, key=f"{page.key}/spread")
                 told += [] if page.begins_after_s else [page]
                 yield page
+
+    def _has_outlived_its_cause(self, page: PagingAlert) -> bool:
+        """A page about an application is true as long as its clients fail, for whichever cause."""
+        ends = [one["until"] for one in self._row["causes"] if one["key"] == page.cause]
+        present = {one.key for cause in self._causes for one in cause.conditions}
+        return (
+            bool(ends and ends[-1])
+            and seconds_of(self._status["at"]) - seconds_of(ends[-1]) >= AFTERMATH_S
+            and not page.cause.startswith("application/")
+            and (page.code, page.subject) not in present
+        )
 
     def _decisions(self) -> Iterator[PagingAlert]:
         """An approval or a promotion has its own page, so that receivers can route it by its code."""
@@ -236,7 +250,7 @@ class IncidentPager:
             return page.code not in DECISION_CODES and not others and self._row["failed_from"] is not None
         # A repaired zone hurts until its changes are made and cached, unless they now wait for a database's page.
         handed_over = _part(page) is CausePart.ZONE and CausePart.DATABASE in map(_part, others)
-        if (self._row["hurts"] and not handed_over) or any(
+        if (self._row["hurts"] and not handed_over and page.key not in self._outlived) or any(
             _is_about(page, one)
             for one in self._causes
             if one.severity is Severity.PAGE or one.lead.kind.part in REQUESTS_FAIL

@@ -50,6 +50,25 @@ def test_the_start_and_the_page_outlive_an_interruption(interruption: str, after
     )
 
 
+def test_a_page_whose_cause_is_long_over_gives_way_to_the_failure_that_remains() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.paths.data[NORTH] = Outcome.REFUSED
+        await fleet.until(lambda: pages(fleet), seconds=90, step=1)
+        ((first, _),) = pages(fleet)
+        fleet.paths.answers[SHOP, NORTH] = Answer.SERVER_ERROR
+        fleet.paths.data.clear()
+        await fleet.clock.sleep(110)
+        assert pages(fleet) == [(first, "firing")]
+        await fleet.until(lambda: (first, "resolved") in pages(fleet), seconds=250, step=1)
+        assert pages(fleet) == [(first, "firing"), *ONE_PAGE, (first, "resolved")]
+
+    policy = paged_policy()
+    play(
+        story,
+        replace(policy, fleet=replace(policy.fleet, timing=replace(policy.fleet.timing, confirm_s=120.0))),
+    )
+
+
 def test_an_application_that_fails_everywhere_pages_once_with_the_cause() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         await fleet.clock.sleep(10)
