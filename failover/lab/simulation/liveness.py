@@ -56,7 +56,7 @@ def _without_leader(world: SimulatedWorld) -> Iterator[str]:
     if any(world.mono - one.started_at < QUIET_PHASE_S for one in world.processes):
         return  # a lasting fault keeps restarting controllers, and the last lease may not have expired
     running = _running_controllers(world)
-    if any(_can_lead(world, one) for one in world.processes):
+    if can_be_led(world):
         yield "there is no leader, although at least one controller is able to lead"
     elif running and not any(_warnings(world, one.status(), NO_LEADER) for one in running):
         yield "no controller can become the leader, and `failover status` does not explain why"
@@ -91,6 +91,11 @@ def _unfinished_work(world: SimulatedWorld, status: Status) -> Iterator[str]:
 
 def _running_controllers(world: SimulatedWorld) -> list[Controller]:
     return [one.controller for one in world.processes if one.responsive and one.controller is not None]
+
+
+def can_be_led(world: SimulatedWorld) -> bool:
+    """Whether any controller is able to lead."""
+    return any(_can_lead(world, one) for one in world.processes)
 
 
 def _can_lead(world: SimulatedWorld, process: SimProcess) -> bool:

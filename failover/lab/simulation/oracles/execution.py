@@ -6,10 +6,11 @@ its rule in `about`, and gets the simulation's events in `see`.
 """
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from failover.execution.runs.hash_chain import genesis, line_of, verify
 from failover.lab.simulation import trace
+from failover.lab.simulation.liveness import can_be_led
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.changes import EffectResult, ScaleChange
 from failover.model.journal import (
@@ -225,6 +226,7 @@ class UnfinishedIsNotFinished(Oracle):
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.done: dict[str, set[str]] = {}
+        self.postponed: list[str] = []
 
     def see(self, event: trace.Event) -> None:
         if not isinstance(event, trace.Journaled):
@@ -302,7 +304,17 @@ class UnfinishedIsNotFinished(Oracle):
         return {value for one in entries for value in (one.name, *one.ipv4)} - removed
 
     def finish(self) -> None:
-        for run in self.runs.by_id.values():
+        """Only a leader can end or halt a run. If a fault still prevents one, the runs are checked after that fault."""
+        if can_be_led(self.world):
+            self._check_ended(self.runs.by_id)
+        else:
+            self.postponed = list(self.runs.by_id)
+
+    def settled(self, typed: Sequence[str]) -> None:
+        self._check_ended(self.postponed)
+
+    def _check_ended(self, ids: Iterable[str]) -> None:
+        for run in (self.runs.by_id[one] for one in ids):
             self.checked += 1
             if not run.closed and not may_stay_open(self.world, run.id):
                 self.violated(
