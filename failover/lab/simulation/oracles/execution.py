@@ -437,6 +437,9 @@ class OneRecordAChange(Oracle):
         self.landed: Counter[str] = Counter()
 
     def see(self, event: trace.Event) -> None:
+        if isinstance(event, trace.ControllerEvent) and event.what == "restored":
+            entries = (line.entry for line in self.world.disk.journal)
+            self.told &= Counter(one.intent.id for one in entries if isinstance(one, IntentRecorded))
         if isinstance(event, trace.Applied):
             self.landed[event.intent] += 1
             times = self.landed[event.intent]
