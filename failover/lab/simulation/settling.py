@@ -13,6 +13,8 @@ from failover.lab.simulation.databases.people import clone_by_hand, reclone_brok
 from failover.lab.simulation.oracles.routing_records import drift_from_owner
 from failover.lab.simulation.simulated_operators import TRY_EVERY_S, end_of_run
 from failover.lab.simulation.world import SimulatedWorld
+from failover.model.journal import RunOpened
+from failover.model.reasons import STARTS_EMPTY
 from failover.model.time import EPOCH_START
 from failover.status.conditions import conditions_of
 from failover.status.outages import MOVES_AWAY
@@ -46,6 +48,9 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
                 answer = await world.command(
                     **request | {"overrides": [*request["overrides"], *SUGGESTED_OVERRIDES]}
                 )
+            elif STARTS_EMPTY in answer.get("refused", ()) and _has_moved_without_data(world):
+                command = f"{command} --override {STARTS_EMPTY}"
+                answer = await world.command(**request | {"overrides": [*request["overrides"], STARTS_EMPTY]})
             if "error" in answer or (
                 request["verb"] == "start" and not answer.get("run") and command in typed
             ):
@@ -81,6 +86,12 @@ def _suggested_commands(world: SimulatedWorld) -> tuple[list[tuple[str, dict[str
         or _has_stale_inventory(context)
     )
     return [(command, one) for command, one in requests if one and one.get("kind") not in MOVES_AWAY], busy
+
+
+def _has_moved_without_data(world: SimulatedWorld) -> bool:
+    """Whether an operator has moved a single writer without its volumes. `status` offers the same override for the way back."""
+    entries = (line.entry for line in world.disk.journal)
+    return any(STARTS_EMPTY in one.plan.overrides for one in entries if isinstance(one, RunOpened))
 
 
 def _has_stale_inventory(context: Context) -> bool:
