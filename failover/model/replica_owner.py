@@ -96,7 +96,7 @@ class LastWrite:
     version_before: str = ""
     """The resourceVersion that the write named as its precondition."""
     unanswered: tuple[int, ...] = ()
-    """The numbers that were sent after the last answered write. Each may have landed."""
+    """The numbers that were sent after the last answered write. Each may have landed. Also a stop that no read has shown."""
 
 
 def owner_of(

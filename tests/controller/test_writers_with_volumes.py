@@ -6,6 +6,7 @@ import pytest
 
 from failover.model.errors import Refused
 from failover.model.policy import PlacementRule, Policy, Workload, WorkloadRef, Writers
+from tests.cli.test_status_of_faults import current, text
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH, WEST, DatabaseFleet, database_policy, play
 
 DATA = WorkloadRef(object_kind="StatefulSet", namespace="shop", name="data")
@@ -60,6 +61,8 @@ def test_it_moves_there_and_back_only_by_name(rule: str) -> None:
         assert writer_at(fleet) == [SOUTH]
         with pytest.raises(Refused, match="starts-empty"):
             await fleet.carry_out("failback", "north")
+        await fleet.clock.sleep(15)
+        assert "failover failback region/north --override starts-empty" in text(current(fleet))
         await fleet.carry_out("failback", "north", overrides=[rule])
         assert writer_at(fleet) == [NORTH]
 
@@ -71,5 +74,22 @@ def test_it_moves_with_volumes_that_are_shared() -> None:
         await one_writer(fleet)
         await fleet.carry_out("drain", "north")
         assert writer_at(fleet) == [SOUTH]
+
+    play(story, with_writer(together=False, volumes_follow=True))
+
+
+def test_a_stop_that_stale_reads_hid_until_after_the_failback_is_reported() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await one_writer(fleet)
+        port, cached = fleet.controller.context.ports.clusters[NORTH], fleet.clusters[NORTH].state(DATA)
+        fresh = port.states
+        port.states = lambda refs: tuple(cached if one.ref == DATA else one for one in fresh(refs))
+        await fleet.carry_out("drain", "north")
+        await fleet.carry_out("failback", "north")
+        port.states = fresh
+        assert writer_at(fleet) == []
+        await fleet.until(lambda: "misplaced-replicas" in fleet.conditions(), seconds=90, step=5.0)
+        await fleet.carry_out("failback", "cluster/north-1")
+        assert writer_at(fleet) == [NORTH]
 
     play(story, with_writer(together=False, volumes_follow=True))

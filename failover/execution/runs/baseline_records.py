@@ -25,7 +25,7 @@ from failover.model.journal import Run, StepProgress, StepState
 from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 from failover.model.replica_owner import CACHE_LAG_MAX, LastWrite, Owner, SeenNumber, owner_of
-from failover.model.steps import Phase, ScaleField, ScaleStep
+from failover.model.steps import Phase, ProveGoneStep, ScaleField, ScaleStep
 from failover.model.values import replace
 
 BaselineRecords = dict[WorkloadRef, dict[ClusterName, BaselineRecord]]
@@ -237,7 +237,21 @@ def _with_replicas(
     if not landed:
         known = replace(known, set_to=step.after) if _lost_write_race(run, step) else known
         return replace(known, replicas_write=_unconfirmed_write(earlier, step, progress, owner))
-    return replace(known, set_to=step.after, replicas_write=last_write(step, progress))
+    write = replace(last_write(step, progress), unanswered=(0,) * _is_unseen_stop(run, step))
+    return replace(known, set_to=step.after, replicas_write=write)
+
+
+def _is_unseen_stop(run: Run, step: ScaleStep) -> bool:
+    """Whether the step stopped a single writer, and no read has confirmed that.
+
+    A later plan may find the old count in a stale cache. The 0 has no field manager, and would pass for a person's once it shows.
+    """
+    return (step.after, step.phase) == (0, Phase.CAPACITY) and any(
+        isinstance(one, ProveGoneStep)
+        and (one.cluster, one.workload) == (step.cluster, step.workload)
+        and run.steps[one.id].state is not StepState.DONE
+        for one in run.plan.steps
+    )
 
 
 def _with_minimum(
