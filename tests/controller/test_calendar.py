@@ -1,5 +1,6 @@
 """The calendar: cron as people write it, jobs as guarded as people, and nothing that passes a missed run off as health."""
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -109,6 +110,23 @@ def test_nothing_starts_while_paused_or_during_a_run() -> None:
         runs = fleet.controller.context.runs
         await fleet.until(lambda: all(run.state is RunState.DONE for run in runs.values()), seconds=60)
         assert next(iter(runs.values())).actor == "schedule/nightly"
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_result_is_journaled_once_the_store_works_again() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        calendar = calendar_of(fleet.controller, schedule(JobKind.VALIDATE))
+        running = asyncio.ensure_future(calendar.run())
+        await fleet.until(lambda: calendar.rows()[0]["next"] is not None, seconds=5)
+        fleet.disk.trouble = "disk I/O error"
+        finished = await calendar.run_now(schedule(JobKind.VALIDATE))
+        fleet.disk.trouble = ""
+        await fleet.clock.sleep(15)
+        assert [one.entry for one in fleet.disk.journal].count(finished) == 1
+        running.cancel()
         await fleet.stop()
 
     run_virtual(story())

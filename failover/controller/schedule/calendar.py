@@ -73,6 +73,8 @@ class Calendar:
         self._refused: dict[str, str] = {}
         self._last: dict[str, JobFinished] = {}
         self._last_at: dict[str, datetime] = {}
+        self._unjournaled: dict[str, tuple[JobFinished, JournalEntry | None]] = {}
+        """By schedule: a result that the store has refused, and the journal's last result at that time."""
         self._history = ScheduleHistory(context.ports.store)
         self._epoch: Epoch | None = None
         self._running: dict[str, asyncio.Task[None]] = {}
@@ -94,6 +96,7 @@ class Calendar:
                 try:
                     await self._follow_leadership()
                     if self._epoch is not None:
+                        await self._journal_again()
                         await self._windows.follow()
                     await context.ports.clock.sleep(POLL_EVERY_S)
                 except (StoreError, Conflict) as error:
@@ -134,7 +137,7 @@ class Calendar:
 
     def _stop_scheduling(self) -> None:
         """Start no more jobs. Running ones may end: their changes need the lease anyway."""
-        self._epoch, self._jobs = None, {}
+        self._epoch, self._jobs, self._unjournaled = None, {}, {}
         self._windows.clear_cache()
         for name in list(self._waiting):
             self._waiting.pop(name).cancel()
@@ -301,11 +304,24 @@ class Calendar:
         self._last_at[finished.schedule] = context.now().wall
         sentence = f"schedule {finished.schedule}: {finished.result}: {finished.sentence}"
         context.emit_event("schedule.finished", sentence, schedule=finished.schedule)
+        await self._journal(finished)
+
+    async def _journal(self, finished: JobFinished) -> None:
+        context = self._context
+        before = context.journal.jobs.get(finished.schedule)
         try:
             if context.leadership.acting(context.now()):
                 await context.append([*skipped_drill_entries(context, finished), ("", finished)])
         except StoreError as error:
+            self._unjournaled[finished.schedule] = (finished, before)
             context.emit_event("journal.trouble", str(error))
+
+    async def _journal_again(self) -> None:
+        """Journals one result that the store has refused. Without it, the next leader would report its job as missed."""
+        if self._unjournaled and not self._context.journal_trouble:
+            name, (finished, before) = self._unjournaled.popitem()
+            if self._context.journal.jobs.get(name) == before:  # neither it nor a later one has landed
+                await self._journal(finished)
 
     # -- status --------------------------------------------------------------------------------------------------------
 
