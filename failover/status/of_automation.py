@@ -245,6 +245,8 @@ def _is_resolved(status: Status, run: RunRow) -> bool:
     """
     if run["run_kind"] == "fencing":
         return _has_one_writer(status, run["domain"].removeprefix("database/"))
+    if run["run_kind"] == "rejoin":
+        return _has_all_standbys(status, run["domain"].removeprefix("database/"))
     names, ended = set(run["applications"]), seconds_of(run["closed_at"])
     applications = [one for one in status["applications"] if one["name"] in names]
     if run["run_kind"] not in RESTORING_RUN_KINDS or len(applications) < len(names):
@@ -273,6 +275,15 @@ def _has_one_writer(status: Status, name: str) -> bool:
     return any(
         one["name"] == name
         and all(found["code"] not in ("unfenced", "two-writers") for found in one["findings"])
+        for one in status.get("databases", ())
+    )
+
+
+def _has_all_standbys(status: Status, name: str) -> bool:
+    """Whether every other member of the database replicates from its writer."""
+    return any(
+        one["name"] == name
+        and all(member["follows"] for member in one["members"] if member["cluster"] != one["writer"])
         for one in status.get("databases", ())
     )
 

@@ -30,6 +30,6 @@ def database_conditions(status: Status) -> Iterator[Condition]:
                 sentence=one["sentence"],
                 since=database.get("writes_stopped_at") if one["code"] == NO_WRITER else None,
                 commands=tuple(one["commands"]),
-                rank=Rank.OUTAGE if one["pages"] else DEFAULT,
+                rank=Rank.OUTAGE if one["pages"] and one["code"] != "unfenced" else DEFAULT,
                 summary=one["summary"],
             )

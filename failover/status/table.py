@@ -569,7 +569,7 @@ TABLE: Mapping[str, ConditionKind] = {
     "writer-unreachable": _database(PAGE, Rank.OUTAGE, "database-waits"),
     "two-writers": _database(PAGE, Rank.OUTAGE, "old-writer-is-back"),
     "writer-name": _database(PAGE, Rank.DIFFERENCE, "database-waits"),
-    "unfenced": _database(WARN, Rank.DIFFERENCE, "old-writer-is-back"),
+    "unfenced": _database(PAGE, Rank.DIFFERENCE, "old-writer-is-back"),
     "copy-diverged": _database(WARN, Rank.DIFFERENCE, "old-writer-is-back"),
     "copy-behind": _database(WARN, Rank.DIFFERENCE, "database-waits"),
     "member-not-ready": _database(WARN, Rank.DIFFERENCE, "database-waits"),

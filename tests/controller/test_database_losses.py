@@ -502,3 +502,49 @@ def test_a_saved_plan_does_not_stand_for_accept_loss() -> None:
         assert actions(fleet) == []
 
     play(story, database_policy(shop={"mode": Mode.RECOMMEND}))
+
+
+def test_an_old_writer_that_returns_out_of_reach_pages_until_it_is_fenced() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.kill(NORTH)
+        await fleet.until(lambda: fleet.published() == [SOUTH], seconds=200, step=1.0)
+        fleet.faults(NORTH).unreachable = True
+        await fleet.revive(NORTH)
+        assert "unfenced" not in fleet.pages()
+        await fleet.until(lambda: "unfenced" in fleet.pages(), seconds=30, step=2.0)
+        assert fleet.orders.writers() == [NORTH, SOUTH]
+        fleet.faults(NORTH).unreachable = False
+        await fleet.until(lambda: fleet.orders.writers() == [SOUTH], seconds=30, step=2.0)
+        assert not fleet.pages()
+
+    play(story, database_policy(**UNFENCED))
+
+
+def test_a_promotion_by_hand_beside_an_unreadable_writer_may_make_two_writers() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.faults(NORTH).unreachable = True
+        south = fleet.orders.members[SOUTH]
+        south.source, south.role = None, MemberRole.WRITER
+        await fleet.until(lambda: "two-writers" in fleet.pages(), seconds=45, step=2.0)
+        assert "dead-address" not in fleet.conditions()
+        assert (await fleet.type(*fleet.conditions()["two-writers"].commands)).state is RunState.DONE
+        assert (fleet.named_writer(), fleet.published(), fleet.pages()) == (SOUTH, [SOUTH], set())
+        fleet.faults(NORTH).unreachable = False
+        await fleet.until(lambda: fleet.orders.writers() == [SOUTH], seconds=30, step=2.0)
+
+    play(story, database_policy())
+
+
+def test_an_incomplete_rejoin_pages_until_the_member_replicates() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.kill(NORTH)
+        await fleet.until(lambda: fleet.published() == [SOUTH], seconds=200, step=1.0)
+        await fleet.revive(NORTH)
+        fleet.faults(SOUTH).cut = True
+        await fleet.type("failover database rejoin orders --member north-1 --discard")
+        assert "run-partial" in fleet.pages()
+        fleet.faults(SOUTH).cut = False
+        fleet.orders.clone(NORTH, SOUTH)
+        await fleet.until(lambda: not fleet.pages(), seconds=30, step=2.0)
+
+    play(story, database_policy(driver=Driver.PATRONI, **UNFENCED))

@@ -156,6 +156,7 @@ def _decide_on_command(found: DatabaseSituation, request: PlanRequest, target: C
     """Decide on a command that names the new writer: a switchover, or a promotion if the person accepts data loss."""
     state = found.state
     settled = target == state.writer and state.writing(found.now) in ((), (target,))
+    settled = settled and not found.silent_writers()
     if request.accepts_loss and not (settled and (found.writes(target) or state.record.pending)):
         decision = decide_manual_promotion(found, target, request.overrides)
         return replace(decision, command=found.promote_command(target) if decision.refusal is None else "")

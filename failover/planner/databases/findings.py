@@ -68,6 +68,7 @@ def findings_of(
         rows += [*_no_writer(found, why), *_divergence_findings(found)]
     elif not moving:
         rows += [
+            *_silent_writer(found),
             *_no_commits(found),
             *_stranded_writer(found),
             *_divergence_findings(found),
@@ -238,13 +239,42 @@ def _two_writers(found: DatabaseSituation, *, fencing: bool) -> Iterator[Databas
     )
 
 
+def _is_out_of_sight(found: DatabaseSituation, cluster: ClusterName) -> bool:
+    """Whether a member stays unreadable although its cluster serves, so that clients may reach it."""
+    member, verdict, now = found.member(cluster), found.judgement.of_cluster(cluster), found.now
+    if not member.has_failed or member.was_fenced or verdict is None or not verdict.kind.serves:
+        return False
+    silent_s = float("inf") if member.asked_mono is None else now.mono - member.asked_mono
+    serving_s = abs((now.wall - verdict.since).total_seconds())
+    return min(silent_s, serving_s, found.writer_observed_s()) >= REPORT_AFTER_S
+
+
+def _silent_writer(found: DatabaseSituation) -> Iterator[DatabaseFinding]:
+    writer, old = found.state.writer, next(iter(found.silent_writers()), None)
+    if writer and old and _is_out_of_sight(found, old) and found.state.writing(found.now) == (writer,):
+        summary = f"database {found.name} may have two writers, at {old} and {writer}"
+        sentence = (
+            f"{summary}: {writer} was promoted outside failover, and {old} cannot be read ({found.silence(old)}). "
+            f"Check {old} directly, and decide which writer's data to keep. To keep the data of {writer}:"
+        )
+        commands = (found.promote_command(writer),)
+        yield DatabaseFinding(
+            code="two-writers", summary=summary, sentence=sentence, commands=commands, pages=True
+        )
+
+
 def _old_writer_findings(found: DatabaseSituation, *, moving: bool) -> Iterator[DatabaseFinding]:
     unfenced = found.state.unfenced(found.now)
     for one in found.state.record.deposed:
         name = one.cluster
         if name in unfenced:
             then = "Make sure that the old writer stays stopped"
-            if found.database.can_fence(name) and name not in pending_fences(found) and found.writes(name):
+            if pages := not moving and _is_out_of_sight(found, name):
+                then = (
+                    f"Its cluster serves, but the old writer cannot be read ({found.silence(name)}). Stop it by hand, "
+                    "then restore failover's access to it or remove it from the policy"
+                )
+            elif found.database.can_fence(name) and name not in pending_fences(found) and found.writes(name):
                 then = "The old writer still accepts writes although its settings should prevent that: delete its pods"
             elif found.database.can_fence(name):
                 then = "The old writer will be fenced (stopped) as soon as it is reachable"
@@ -262,7 +292,12 @@ def _old_writer_findings(found: DatabaseSituation, *, moving: bool) -> Iterator[
                 then, command = rejoin_advice(found, name)
                 sentence, commands = f"{sentence} {then}", (command,)
             yield DatabaseFinding(
-                code="unfenced", member=name, summary=summary, sentence=sentence, commands=commands
+                code="unfenced",
+                member=name,
+                summary=summary,
+                sentence=sentence,
+                commands=commands,
+                pages=pages,
             )
         else:
             summary = f"the old writer of {found.name} at {name} is not a standby database yet"

@@ -154,7 +154,7 @@ def decide_manual_promotion(
         one
         for one in (
             _refuse_unfit_target(found, target),
-            _refuse_live_writer(found) or _refuse_unconfirmed_stop(found, target),
+            _refuse_live_writer(found, target) or _refuse_unconfirmed_stop(found, target),
             _refuse_lagging_target(found, target),
         )
         if one
@@ -203,9 +203,9 @@ def _refuse_unfit_target(found: DatabaseSituation, target: ClusterName) -> Refus
     return None
 
 
-def _refuse_live_writer(found: DatabaseSituation) -> Refusal | None:
+def _refuse_live_writer(found: DatabaseSituation, target: ClusterName) -> Refusal | None:
     writer = found.state.writer
-    if writer is None or found.state.writing(found.now) != (writer,):
+    if writer in (None, target) or found.state.writing(found.now) != (writer,):
         return None
     sentence = (
         f"the writer of {found.name} at {writer} is still responding: use "

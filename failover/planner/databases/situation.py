@@ -72,6 +72,18 @@ class DatabaseSituation:
             return cluster is not None and cluster == self.state.writer and not self.is_lost(cluster)
         return self.answers_as(cluster, MemberRole.WRITER)
 
+    def silent_writers(self) -> list[ClusterName]:
+        """The former writers that may still run: somebody else has promoted a member while they could not be read."""
+        writer, record = self.state.writer, self.state.record
+        if record.writer == writer or not self.writes(writer):
+            return []
+        return [
+            one.cluster
+            for one in map(self.member, self.database.clusters)
+            if one.has_failed and one.look.role is MemberRole.WRITER and one.quiet_mono is None
+            if not (record.deposal(one.cluster) or self.is_lost(one.cluster))
+        ]
+
     def copies(self, besides: Iterable[ClusterName] = ()) -> list[ClusterName]:
         """Return the standby databases that could take over, in order of preference, except those in `besides`.
 

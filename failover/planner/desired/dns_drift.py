@@ -212,6 +212,8 @@ def _wrong_region_drift(one: _ApplicationDNSName, current: frozenset[str]) -> It
     found, region_of = decision.situation, fleet.policy.fleet.region_of
     if (writer := found.state.writer) is None or found.state.writing(found.now) != (writer,):
         return
+    if found.silent_writers():  # their clients may be served; `two-writers` reports them
+        return
     if apart := [name for name in one.clusters(current) if region_of[name] != region_of[writer]]:
         sentence = (
             f"DNS record {one.name.prose_label} sends clients to {join_abbreviated(apart)}, but {application.name} must be served in "
