@@ -25,6 +25,8 @@ _CHURN = "kube/test_following.py::test_after_churn_and_every_fault_the_table_equ
 LONG = (
     "cli/test_drills.py",
     "controller/test_archives_and_commits.py",
+    "controller/test_database_losses.py::test_an_incomplete_rejoin_pages_until_the_member_replicates",
+    "controller/test_writers_with_volumes.py::test_a_stop_that_stale_reads_hid_until_after_the_failback_is_reported",
     "crashpoints/test_one_point_of_every_kind.py",
     "databases/test_cloudnative_pg.py",
     "databases/test_cloudnative_pg_with_witness.py",
