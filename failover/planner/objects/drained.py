@@ -13,7 +13,8 @@ from failover.planner.fleet_view import FleetView
 def empty_drained_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
     """Return the drained clusters that a deploy keeps empty, although the application was never moved from them.
 
-    Return none if a workload has no other cluster. A drain of only some applications does not count.
+    Return none if a workload has no other cluster. A drain of only some applications does not count. Nor does a cluster
+    with recorded baseline replicas: it has lost the workload, and no failback would bring that back.
     """
 
     def runs(one: Application, cluster: ClusterName) -> bool:
@@ -24,6 +25,8 @@ def empty_drained_clusters(fleet: FleetView, application: Application) -> frozen
 
     drains = (one.plan for one in fleet.snapshot.displacements if one.plan.run_kind is RunKind.DRAIN)
     drained = {name for plan in drains for name in plan.sources}.intersection(application.clusters)
+    records = (fleet.moves.records.get(one.ref, {}) for one in application.workloads)
+    drained -= {name for rows in records for name, one in rows.items() if one.resting.replicas}
     found = frozenset(
         name
         for name in drained
