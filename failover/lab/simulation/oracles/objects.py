@@ -365,7 +365,8 @@ class LeavingStopsNothing(Oracle):
         self.begun: frozenset[str] = frozenset()
 
     def see(self, event: trace.Event) -> None:
-        away = set(map(str, self.world.left_out))
+        # A pushed policy counts only once the store has it.
+        away = {str(name) for name in self.world.left_out if name not in self.world.policy.fleet.region_of}
         self.begun_before = {name: self.begun_before.get(name, self.begun) for name in away}
         if len(self.begun) != len(self.runs.by_id):
             self.begun = frozenset(self.runs.by_id)
