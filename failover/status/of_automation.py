@@ -164,11 +164,22 @@ def run_conditions(status: Status, now: float) -> Iterator[Condition]:
                 severity=DEFAULT if needs_a_person else WARN,
                 sentence=f"The {_title(run)} ended incomplete: {why_incomplete(run)} (`failover report {run['id']}`)",
                 since=run["closed_at"],
-                commands=(command,) if (command := run.get("next_command")) else (),
+                commands=_next_commands(status, run),
                 rank=Rank.DIFFERENCE if leads else DEFAULT,
                 own_runbook="dns-refuses" if run.get("refused_by") else "",
                 run=_title(run),
             )
+
+
+def _next_commands(status: Status, run: RunRow) -> tuple[str, ...]:
+    """The command that completes the run. A `sync` is not repeated for drift that it cannot correct."""
+    offered = [
+        one["command"].split()[1:2]
+        for one in status.get("differences", ())
+        if one["application"] in run["applications"]
+    ]
+    futile = run["run_kind"] == "sync" and ["explain"] in offered and ["sync"] not in offered
+    return (command,) if (command := run.get("next_command")) and not futile else ()
 
 
 def why_incomplete(run: RunRow) -> str:
@@ -196,7 +207,8 @@ def _should_page(status: Status, run: RunRow, now: float) -> bool:
     """Whether an incomplete run pages.
 
     The user of a manual command has just seen its result, so the run pages only once clients fail or the clusters have had time
-    to show what is missing. An incomplete deploy only warns while all replicas are ready and no client fails.
+    to show what is missing. An incomplete deploy only warns while all replicas are ready and no client fails. A `sync` or a
+    rebalance adds before it removes, so it only warns while every cluster has the replicas for its clients.
     """
     if run["run_kind"] in ADDRESS_RUN_KINDS:  # automation repeats it, and failing clients page by themselves
         return False
@@ -204,6 +216,9 @@ def _should_page(status: Status, run: RunRow, now: float) -> bool:
     applications = [one for one in status["applications"] if one["name"] in run["applications"]]
     failing = any(one.get("failures") for one in applications)
     if run["run_kind"] == "deploy" and not failing and all(map(_has_its_replicas, applications)):
+        return False
+    starved = any((desired := one.get("intended")) and desired.get("starved") for one in applications)
+    if run["run_kind"] in ("sync", "rebalance") and not failing and not starved:
         return False
     just_told = typed and not failing and now - seconds_of(run["closed_at"]) < MANUAL_RUN_GRACE_S
     return not (run["run_kind"] in HARMLESS_IF_INCOMPLETE or just_told or _is_resolved(status, run))

@@ -121,6 +121,17 @@ def test_an_incomplete_deploy_pages_only_while_replicas_are_missing() -> None:
     assert "run-partial" in pages(status)
 
 
+@pytest.mark.parametrize("kind", ["sync", "rebalance"])
+def test_an_incomplete_sync_or_rebalance_pages_only_if_clients_suffer(kind: str) -> None:
+    status = run(healthy_fleet(), "partial", kind=kind)
+    status["runs"][0].update(actor="ada@desk", closed_at=at(120))
+    status["applications"][1]["ready"] -= 1
+    assert pages(status) == set()
+    failure = {"cluster": "west-1", "cause": "too-few-replicas", "sentence": "2 of 6", "since": at(3)}
+    status["applications"][1]["failures"] = [failure | {"lasting": False}]
+    assert "run-partial" in pages(status)
+
+
 def test_an_incomplete_steering_does_not_page_once_its_region_serves_again() -> None:
     status = run(healthy_fleet(), "partial", kind="steering")
     status["runs"][0]["closed_at"] = at(5)
