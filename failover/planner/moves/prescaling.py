@@ -219,13 +219,17 @@ def _plan_scale_down(fleet: FleetView, application: Application, *, drilled: boo
 def _refuse_if_still_needed(
     fleet: FleetView, application: Application, targets: Targets, published: Collection[ClusterName]
 ) -> Refusal | None:
-    """Refuse a removal that would fall below the floor, for example after somebody has removed other clusters from DNS."""
+    """Refuse a removal that would fall below the floor, for example after somebody has removed other clusters from DNS.
+
+    Like the guard of each removal, it counts no replicas in a cluster that cannot be read.
+    """
     for target in targets.values():
         losing = [
             one.cluster for one in changes_of(fleet, target) if one.shrinks and one.cluster in published
         ]
         # Replicas that cannot start are removed first.
         stuck = {name: max(0, count + target.change(name)) for name, count in target.stuck.items()}
+        stuck |= {name: goal for name, goal in target.goal.items() if not fleet.fresh(name)}
         if losing and not service_of(fleet, application, replace(target, stuck=stuck), published).keeps(
             application.floor
         ):
