@@ -19,13 +19,14 @@ from failover.controller.runs.target_checks import PAUSE_S, TargetChecks
 from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import NO_READINESS, ReadinessSnapshot
 from failover.execution.guards.scale_rules import is_same_object
+from failover.execution.runs.borrowed_capacity import with_longer_return
 from failover.execution.runs.step_gate import TARGET_ERROR, retry_order, stops_a_writer
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
 from failover.model.changes import Intent, ScaleChange
 from failover.model.errors import StoreError
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.inventory import WorkloadState
-from failover.model.journal import Entry, Run, StepFailed
+from failover.model.journal import Entry, Run, RunWidened, StepFailed
 from failover.model.plan import RunKind, releases_stuck
 from failover.model.reasons import Refusal
 from failover.model.replica_owner import Owner, SeenNumber, owner_of
@@ -42,6 +43,7 @@ class ScaleSteps:
         self._context, self._checks = context, checks
         self._fences = fences
         self._reader = reader
+        self._editing_plan = asyncio.Lock()
         self.events = EventWriter(context)
         self.holds = ReplicaHoldKeeper(context)
 
@@ -73,9 +75,22 @@ class ScaleSteps:
         wanted, events = self._classify_steps(run, steps, states, unsettled)
         if events:
             await context.append([(run.id, event) for event in events])
+        wanted = [one for one in wanted if not await self._split_again(run, *one)]
         if wanted and await self._fences.raise_fence(run, cluster, [step.id for step, _ in wanted]):
             await self.holds.before_scaling(run.id, cluster)
             await self._send(run, () if run.plan.prepares and context.deciding else wanted)
+
+    async def _split_again(self, run: Run, step: ScaleStep, change: ScaleChange) -> bool:
+        """Splits a return of borrowed capacity that has grown beyond `sharePerStep`. Returns whether the plan has changed."""
+        if change.before <= step.before:
+            return False
+        context = self._context
+        async with self._editing_plan:  # each cluster has its own worker
+            latest, share = context.runs.get(run.id, run), context.policy.guards.share_per_step
+            if (plan := with_longer_return(latest, step, change.before, share)) is not None:
+                reason = f"{step.workload} has grown to {change.before} replicas in {step.cluster}, so its removal takes more steps"
+                await context.append([(run.id, RunWidened(plan=plan, reason=reason))])
+        return plan is not None
 
     async def _steps_passing_checks(self, run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
         """Returns the steps that may proceed. A step that stops a single writer (a workload that must never run in two places) is

@@ -13,6 +13,7 @@ from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.ready_capacity import capacity_floor_refusal, unreached_cluster_refusal
 from failover.execution.guards.rules import refuse
 from failover.execution.guards.shed_rules import shed_refusals
+from failover.execution.runs.borrowed_capacity import need_without_borrowed
 from failover.model.changes import Intent, ScaleChange
 from failover.model.ids import ClusterName
 from failover.model.journal import Run, StepState
@@ -22,6 +23,7 @@ from failover.model.reasons import Refusal
 from failover.model.step_names import step_name
 from failover.model.step_share import movable_replicas, running_replicas
 from failover.model.steps import ChangeRecordsStep, Phase, ProveGoneStep, ScaleStep, WaitReadyStep, is_shed
+from failover.model.values import replace
 from failover.model.verdict import SignalState, VerdictKind
 from failover.planner.clients.service import service
 
@@ -175,6 +177,8 @@ def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> It
         may_go = run.plan.ends_preparation or (at_rest and not expects)
         if may_go and step.cluster not in clients.shares(need.resting):
             return  # no client reaches these replicas, and this run sends none there
+    if need is not None and (own := need_without_borrowed(run, step.workload, need)) is not need:
+        situation = replace(situation, readiness=replace(situation.readiness, needs={step.workload: own}))
     only = () if drained else (step.workload,)
     yield from capacity_floor_refusal(application, run.plan, situation, without=step.cluster, only=only)
 

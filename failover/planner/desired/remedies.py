@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 
 from failover.model.ids import ClusterName
-from failover.model.policy import Application
+from failover.model.policy import Application, OnShortage
 from failover.model.steps import ScaleStep
 from failover.model.values import replace
 from failover.planner.desired.difference import DriftItem
@@ -20,7 +20,7 @@ NEED_CAPACITY = frozenset({"too-few-replicas", "misplaced-replicas", "name-holds
 def without_futile_sync(
     fleet: FleetView, application: Application, differences: Sequence[DriftItem], capacity: FleetCapacity
 ) -> Sequence[DriftItem]:
-    """Return the drift. If a `sync` would do nothing, the affected entries say why, and suggest `failover explain` instead."""
+    """Return the drift. If a `sync` would do nothing, the affected entries say why, and suggest another command."""
     name, sync = application.name, f"failover sync {application.name}"
     waiting = [one for one in differences if one.code in NEED_CAPACITY and one.command == sync]
     if not waiting:
@@ -34,16 +34,27 @@ def without_futile_sync(
         (one.sentence for one in part.plan.held_back),
         "no eligible cluster has free capacity for the replicas",
     )
+    why, command = f"`failover sync` cannot fix this yet: {reason}", f"failover explain {name}"
+    if (borrower := _borrower(fleet, application, capacity)) is not None:
+        why = f"replicas that {borrower.name} keeps in case its outage recurs use their capacity"
+        command = f"failover sync {borrower.name}"
     return [
-        replace(
-            one,
-            sentence=f"{one.sentence}; `failover sync` cannot fix this yet: {reason}",
-            command=f"failover explain {name}",
-        )
-        if one in waiting
-        else one
+        replace(one, sentence=f"{one.sentence}; {why}", command=command) if one in waiting else one
         for one in differences
     ]
+
+
+def _borrower(fleet: FleetView, owner: Application, capacity: FleetCapacity) -> Application | None:
+    """An application whose `sync` would return shed replicas to the owner, sooner than automation does."""
+    idle = fleet.snapshot.suspected.difference(name for name, _ in fleet.snapshot.busy)
+    for other in fleet.policy.applications:
+        if other.name in idle and other.on_shortage is OnShortage.SHED and other.tier < owner.tier:
+            savepoint = capacity.savepoint()
+            (part,) = plan_failbacks(fleet, [other], capacity)
+            capacity.rollback(savepoint)
+            if any(row.owner == owner.name for row in part.plan.sheds):
+                return other
+    return None
 
 
 def rebalancing_helps(

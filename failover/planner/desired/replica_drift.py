@@ -22,7 +22,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.target.changes import changes_of
 from failover.planner.target.late_starts import awaits_start
 from failover.planner.target.lost_moves import stranded_writers
-from failover.planner.target.target import Target, Targets
+from failover.planner.target.target import Target, Targets, clusters_crowded_by
 from failover.planner.target.whole_groups import partially_running_now
 from failover.planner.together.partially_running import describe_partial_clusters
 
@@ -218,7 +218,9 @@ def _workload_drift(fleet: FleetView, application: Application, target: Target) 
                 f"{join_abbreviated(fewer)}, no longer needed for any evacuation or drain"
             ),
         )
-    if target.no_room and not fleet.snapshot.away and not target.replicas.derived:
+    # A failback frees the capacity, unless it waits for the capacity of these replicas in turn.
+    awaits_failback = fleet.snapshot.away and not clusters_crowded_by(fleet, target)
+    if target.no_room and not awaits_failback and not target.replicas.derived:
         what = counted(sum(target.no_room.values()), "replica")
         return (
             "misplaced-replicas",

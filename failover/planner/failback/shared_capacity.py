@@ -20,7 +20,7 @@ from failover.planner.moves.losses import is_single_writer, replica_requests
 from failover.planner.steps.builder import ApplicationSteps, Builder, ids
 from failover.planner.target.changes import changes_of
 from failover.planner.target.fleet_capacity import FleetCapacity
-from failover.planner.target.target import Target, current_targets
+from failover.planner.target.target import Target, clusters_crowded_by, current_targets
 
 
 def plan_failbacks(
@@ -98,7 +98,7 @@ def _break_capacity_deadlock(
             for ref, records in fleet.moves.records.items()
             if (record := records.get(name)) is not None and record.set_to < record.resting.replicas
             if (name, record.resting.application) not in fleet.snapshot.away and ref != target.ref
-        )
+        ).union(*(clusters_crowded_by(fleet, target) for target in waiting))
         if clusters:
             return one.application, clusters
     return None
@@ -182,11 +182,11 @@ def _hand_over_capacity(
                     )
                 )
     build = Builder(application=giver.application.name)
-    needs = ids(step for step in part.steps if isinstance(step, ScaleStep) and step.phase is Phase.RELEASE)
+    removals = [step for step in part.steps if isinstance(step, ScaleStep) and step.phase is Phase.RELEASE]
     steps = (
         build.regain(
             row,
-            needs=needs,
+            needs=ids(step for step in removals if step.cluster == row.cluster),
             reason=f"scales application {row.owner} back up, using the capacity freed by scaling down {row.made_room_for}",
         )
         for row in rows

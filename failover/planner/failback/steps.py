@@ -110,6 +110,8 @@ def _replicas_to_await(
         changes = {change.cluster: change for change in changes_of(fleet, target)}
         for name in target.goal:
             number = changes[name].after if name in changes else wanted(fleet, name, target.ref)
+            if name in fleet.sources and name in target.stuck:
+                number = min(number, wanted(fleet, name, target.ref) - target.stuck[name])
             grows = name in changes and changes[name].added > 0
             joins = fleet.gets_writer(application, name) and name not in published_in(fleet, application)
             if number and (name in fleet.sources or grows or joins):

@@ -36,6 +36,20 @@ def stuck_in(fleet: FleetView, application: Application, workload: Workload) -> 
     )
 
 
+def without_a_node(fleet: FleetView, cluster: ClusterName, ref: WorkloadRef) -> int:
+    """The replicas that have waited too long for a node. Unlike `stuck_in`, it also looks at the plan's sources."""
+    state = fleet.state(cluster, ref)
+    if state is None or not state.waiting or not fleet.fresh(cluster) or cluster not in fleet.entries:
+        return 0
+    since = fleet.inventories[cluster].taken_mono - _no_node_s(fleet.entries[cluster])
+    rows = (one for one in state.waiting if one.cause is WaitCause.NO_NODE and one.since_mono <= since)
+    return replicas_in(_at_most(state.wanted - state.ready, rows))
+
+
+def _no_node_s(entry: ClusterEntry) -> float:
+    return NO_NODE_S if entry.assumed_free is None else NO_NODE_ON_DEMAND_S
+
+
 def stuck_by_inventory(
     policy: Policy,
     inventories: Mapping[ClusterName, ClusterInventory],
@@ -104,7 +118,7 @@ def stuck_after_s(
     if cause is WaitCause.QUOTA:
         return 0.0
     if cause is WaitCause.NO_NODE:
-        return NO_NODE_S if entry.assumed_free is None else NO_NODE_ON_DEMAND_S
+        return _no_node_s(entry)
     if cause is WaitCause.FAILING:
         return application.moves_on_after_s
     if longest_start_s is None:

@@ -13,7 +13,7 @@ from failover.model.plan import ApplicationPlan, Placement, Plan
 from failover.model.policy import WorkloadRef
 from failover.model.records import RecordChange
 from failover.model.step_share import movable_replicas, running_replicas
-from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step
+from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step, is_shed
 from failover.model.values import replace
 from failover.planner.steps.split import split_scale_step
 
@@ -27,6 +27,7 @@ def widen(former: Plan, kept: frozenset[StepId], latest: Plan, *, share: float =
     for the kept one and starts from its result. Summaries count from the start of the former plan. Steps are split again by
     `share`, the part of a workload that one step may move, because the workload may have a different size now.
     """
+    latest = _with_freed_capacity_used(former, kept, latest)
     named = {step.id for step in latest.steps}
     steps = [step for step in former.steps if step.id in kept and step.id not in named]
     known = kept | named
@@ -43,6 +44,43 @@ def widen(former: Plan, kept: frozenset[StepId], latest: Plan, *, share: float =
         applications=applications,
         resting=_original_baseline(former, latest),
     )
+
+
+def _with_freed_capacity_used(former: Plan, kept: frozenset[StepId], latest: Plan) -> Plan:
+    """Adds the former plan's scale-ups for which replicas were already shed. The inventories of `latest` may not show that capacity."""
+    freeing = {step.id for step in former.scales if is_shed(step) and step.id in kept}
+    planned = {(step.application, step.cluster) for step in latest.scales}
+    parts, added = {part.application: part for part in latest.applications}, list[Step]()
+    for step in former.scales if freeing else ():
+        part, more = parts.get(step.application), step.after - step.before
+        if part is None or part.left_out or not 0 < more <= part.unplaced or step.id in kept:
+            continue
+        if step.cluster in latest.sources or (step.application, step.cluster) in planned:
+            continue
+        rows = tuple(
+            replace(row, after=step.after, reason=step.reason)
+            if (row.cluster, row.workload, row.after) == (step.cluster, step.workload, step.before)
+            else row
+            for row in part.placements
+        )
+        if step.needs and freeing.issuperset(step.needs) and rows != part.placements:
+            freeing.add(step.id)
+            added.append(step)
+            sheds = (
+                row
+                for one in former.applications
+                for row in one.sheds
+                if (row.cluster, row.made_room_for) == (step.cluster, step.workload)
+            )
+            parts[step.application] = replace(
+                part,
+                placements=rows,
+                sheds=tuple(dict.fromkeys((*part.sheds, *sheds))),
+                replaced=part.replaced + more,
+                unplaced=part.unplaced - more,
+                capacity_after=part.capacity_after + more,
+            )
+    return replace(latest, applications=tuple(parts.values()), steps=(*added, *latest.steps))
 
 
 def _original_baseline(former: Plan, latest: Plan) -> tuple[BaselineReplicas, ...] | None:

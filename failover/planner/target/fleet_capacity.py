@@ -9,7 +9,7 @@ from collections import Counter
 from dataclasses import dataclass
 from functools import cached_property
 
-from failover.model.ids import ClusterName
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Workload, WorkloadRef
 from failover.model.resources import Resources, replicas_that_fit, total
@@ -123,6 +123,15 @@ class FleetCapacity:
             ):
                 held += [other.requests] * max(0, other.wanted - record.resting.replicas)
         return replicas_that_fit(total(held), replica_requests(workload, state)) if held else 0
+
+    def stranded_in(self, cluster: ClusterName) -> set[ApplicationName]:
+        """The applications whose replacement replicas cannot leave the cluster, because their baseline clusters are full."""
+        return {
+            records[cluster].resting.application
+            for ref, records in self._fleet.moves.records.items()
+            if cluster in records and (state := self._fleet.state(cluster, ref)) is not None
+            if state.wanted > records[cluster].resting.replicas and self._waits_for_capacity(ref)
+        }
 
     def _waits_for_capacity(self, ref: WorkloadRef) -> bool:
         return any(

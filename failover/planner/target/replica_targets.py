@@ -20,6 +20,7 @@ from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.desired.names import AfterPlan, Duties, TrafficDuty, duties_of
 from failover.planner.fleet_view import FleetView
+from failover.planner.moves.stuck import without_a_node
 from failover.planner.target.changes import replicas_after
 from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.target.late_starts import refuse_undelivered
@@ -59,6 +60,7 @@ def grow_targets(fleet: FleetView, application: Application, capacity: FleetCapa
     if kind is RunKind.SYNC:
         restore_reverted(fleet, application, targets, capacity)
     crowded = _capacity_refusal(fleet, application, targets, capacity)
+    crowded = crowded or _refuse_taken_nodes(fleet, application, targets, capacity)
     writers = fail_back_writers(fleet, application, targets)
     incomplete = complete_groups(fleet, application, targets, capacity)
     if kind is RunKind.SYNC:
@@ -120,6 +122,25 @@ def _capacity_refusal(
                 return refusal
             for one in (one for one in targets.values() if home in one.no_room):
                 one.goal[home] += one.no_room.pop(home)
+    return None
+
+
+def _refuse_taken_nodes(
+    fleet: FleetView, application: Application, targets: Targets, capacity: FleetCapacity
+) -> Refusal | None:
+    """Refuses a failback that would wait in vain: its pods lack the nodes of replacement replicas that have nowhere to return to."""
+    for home in sorted(failback_clusters(fleet)):
+        for target in (one for one in targets.values() if home not in one.stuck):
+            pending = without_a_node(fleet, home, target.ref)
+            for other in sorted(capacity.stranded_in(home) - {application.name}) if pending else ():
+                refusal = Refusal(
+                    code="no-target",
+                    sentence=f"{home} has no node for {pending} of the replicas of {target.ref}, because it runs "
+                    f"replacement replicas of {other}; add capacity there, or first run `failover sync {other}`",
+                    application=application.name,
+                    overridable=True,
+                )
+                return None if fleet.overridden(refusal) else refusal
     return None
 
 

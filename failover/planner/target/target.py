@@ -23,7 +23,7 @@ from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.desired.names import has_current_inventory
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import candidates, is_single_writer
-from failover.planner.moves.stuck import replicas_in, stuck_in
+from failover.planner.moves.stuck import replicas_in, stuck_in, without_a_node
 from failover.planner.presence import Presence, presence_in
 from failover.planner.target.baseline import WorkloadReplicas, baseline_of
 from failover.planner.target.fleet_capacity import FleetCapacity
@@ -119,7 +119,8 @@ def current_targets(fleet: FleetView, application: Application, homes: frozenset
             goal={name: item.at(name).current for name in sorted(placed - absent)},
             single=is_single_writer(fleet, item.workload),
             counted=placed.isdisjoint(lost - left) and unknown.isdisjoint(placed - absent),
-            stuck={name: replicas_in(rows) for name, rows in stuck.items() if name not in absent},
+            stuck={name: replicas_in(rows) for name, rows in stuck.items() if name not in absent}
+            | _never_fitted(fleet, application, ref, homes & placed),
         )
     return found
 
@@ -132,6 +133,32 @@ def _fitted_to_clients(
         return item
     counts = {name: one.resting for name, one in item.clusters.items() if not one.by_person}
     return item.with_baseline(raise_to_minimums(item.workload, counts, least, moves=item.total))
+
+
+def _never_fitted(
+    fleet: FleetView, application: Application, ref: WorkloadRef, homes: Collection[ClusterName]
+) -> dict[ClusterName, int]:
+    """The replicas without a node in returning clusters that run their usual number besides. No failback waits for those."""
+    usual = fleet.snapshot.usual.get((application.name, ref), {})
+    return {
+        name: count
+        for name in sorted(homes)
+        if (count := without_a_node(fleet, name, ref))
+        and 0 < usual.get(name, 0) <= fleet.states[name, ref].ready
+    }
+
+
+def clusters_crowded_by(fleet: FleetView, target: Target) -> frozenset[ClusterName]:
+    """The clusters in which the target's replacement replicas leave no node for another workload's baseline replicas."""
+    return frozenset(
+        name
+        for name in (target.goal if fleet.has_waiting_replicas else ())
+        if target.replicas.at(name).added > 0
+        for ref, records in fleet.moves.records.items()
+        if ref != target.ref and name in records and without_a_node(fleet, name, ref)
+        if fleet.states[name, ref].ready
+        < fleet.snapshot.usual.get((records[name].resting.application, ref), {}).get(name, 0)
+    )
 
 
 def restore_baseline(
