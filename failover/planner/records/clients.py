@@ -222,7 +222,7 @@ def clients_of(
 
 def _share_in_fleet(held: RecordSet) -> Fraction:
     shares = held.shares()
-    return 1 - sum((shares.get(one.value, 0) for one in held.members if one.foreign), Fraction())
+    return 1 - sum((shares.get(one.value, Fraction()) for one in held.members if one.foreign), Fraction())
 
 
 def _publishes_one(name: DNSName) -> bool:
