@@ -153,6 +153,8 @@ def standby(web: int, cart: int) -> BeforeAndAfter:
         (BeforeAndAfter(first=FLEET, last=running(WorkloadCounts(4), WorkloadCounts(6)), set_by_others=frozenset({("web", "b", 5)})), DIFFERS),
         (standby(web=2, cart=1), []),
         (replace(standby(web=2, cart=1), divided_anew=frozenset({"cart"})), []),
+        (replace(standby(web=1, cart=1), divided_anew=frozenset({"web"})), []),
+        (replace(standby(web=0, cart=1), divided_anew=frozenset({"web"})), DIFFERS),
         (standby(web=2, cart=2), DIFFERS),
         (standby(web=0, cart=1), DIFFERS),
         (replace(standby(web=2, cart=1), together=frozenset()), DIFFERS),

@@ -242,7 +242,7 @@ def _replica_mismatches(ending: BeforeAndAfter) -> Iterator[str]:
 
 
 def _clusters_scaled_by_others(ending: BeforeAndAfter) -> set[str]:
-    """The clusters in which a `together` workload still has a replica count that a person set.
+    """The clusters in which a `together` workload still has a replica count that a person set, or what a rebalancing left of it.
 
     The application's other workloads need a replica there too, or clients fail.
     """
@@ -250,7 +250,8 @@ def _clusters_scaled_by_others(ending: BeforeAndAfter) -> set[str]:
         name
         for workload, name, number in ending.set_by_others
         if number and workload in ending.together
-        if ending.last.replicas.get(workload, {}).get(name, WorkloadCounts(0)).wanted == number
+        if (wanted := ending.last.replicas.get(workload, {}).get(name, WorkloadCounts(0)).wanted) == number
+        or (wanted and workload in ending.divided_anew)
     }
 
 
