@@ -221,6 +221,7 @@ async def _settle(
         oracle.finish()
     for planned, undo in lasting:
         _end_fault(world, planned, undo)
+    await asyncio.sleep(0)  # a task undoes an edit of the policy, and the oracles must see that policy
     await wait_until_thawed(world)
     typed = await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
     if shape.drilled:
