@@ -10,6 +10,7 @@ from failover.status.conditions import conditions_of
 from failover.status.headline import headline_of
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
 from tests.support.fake_fleet import FakeFleet
+from tests.support.manifests import a_site, site
 from tests.support.policies import NAME, WEB, policy
 
 
@@ -118,6 +119,34 @@ def test_a_lost_region_pages_where_automation_only_recommends() -> None:
         word, severities = told(fleet)
         assert (word, severities["loss"], runs(fleet)) == ("OUTAGE", "page", [])
         assert "vantage-silent" not in severities, "its vantage died with it"
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_prune_is_offered_as_runnable_only_once_the_cluster_has_left_dns() -> None:
+    async def story() -> None:
+        deployed = await a_site()
+        await deployed.deploy()
+        fleet, (left, *others) = deployed.fleet, deployed.clusters
+        (shop,) = policy().applications
+        smaller = replace(site(tuple(others)), dns=(replace(shop.dns[0], clusters=tuple(others)),))
+        await fleet.controller.in_force.use_policy(
+            policy(applications=(smaller,), generation="fedcba9876543210")
+        )
+
+        def refusal() -> str:
+            return (
+                fleet.controller.status()
+                .get("refused_commands", {})
+                .get(f"failover prune site --cluster {left}", "")
+            )
+
+        await fleet.until(lambda: f"(to {left})" in refusal(), seconds=60, step=5)
+        await start(fleet, "sync", overrides=["capacity-floor"])
+        await ended(fleet)
+        assert "left-behind" in told(fleet)[1]
+        assert not refusal()
         await fleet.stop()
 
     run_virtual(story())

@@ -10,7 +10,7 @@ import pytest
 from failover.execution.guards.admission import check_applications, check_run, select_applications
 from failover.execution.guards.rules import RULES, override_error, refuse
 from failover.model.guard_settings import GuardSettings
-from failover.model.ids import ApplicationName, RunId, Subject
+from failover.model.ids import ApplicationName, Domain, DomainKind, RunId, Subject
 from failover.model.journal import RunState
 from failover.model.observation import Signal
 from failover.model.plan import RunKind
@@ -175,6 +175,13 @@ def test_a_drain_needs_both_sides_alive() -> None:
     plan = Seen().plan(RunKind.DRAIN, NORTH, judgement=ALL_WELL)
     assert refused(PERSON, plan, judgement=ALL_WELL) == set()
     assert refused(PERSON, plan) == {"not-serving"}
+
+
+def test_pruning_a_cluster_outside_the_placement_does_not_need_it_to_serve() -> None:
+    whole_cluster = replace(Seen().plan(RunKind.DRAIN, NORTH, judgement=ALL_WELL), run_kind=RunKind.PRUNE)
+    assert "not-serving" in refused(PERSON, whole_cluster)
+    leftovers = replace(whole_cluster, domain=Domain(kind=DomainKind.FLEET, name="fleet"))
+    assert "not-serving" not in refused(PERSON, leftovers)
 
 
 def failback(**more: Any) -> Any:

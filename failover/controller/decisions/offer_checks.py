@@ -18,7 +18,6 @@ REUSED_S = 5.0
 """How long a result is reused, unless the journal or the offers change."""
 BUDGET_S, REST_FACTOR, PLACES_MAX = 0.1, 10.0, 5000
 """Plans are made on the controller's loop. These limit one turn, its share of the time, and workloads times clusters."""
-NEED_LIVE_OBJECTS = (RunKind.DEPLOY, RunKind.PRUNE)
 
 
 class OfferChecks:
@@ -66,7 +65,7 @@ class OfferChecks:
 
     def _try(self, command: str) -> Refusal | None:
         message = request_of_command(command)
-        if not message or message.get("kind") in NEED_LIVE_OBJECTS:
+        if not message or message.get("kind") == RunKind.DEPLOY:  # a deploy needs the live objects
             return None
         try:
             refusals = dry_run(self._context, message)

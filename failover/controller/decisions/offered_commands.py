@@ -6,6 +6,7 @@ from typing import Any
 from failover.controller.decisions.checked_plan import approval_refusals, check_plan
 from failover.controller.decisions.deploying import snapshot_for_request
 from failover.controller.decisions.plan_requests import plan_request
+from failover.controller.decisions.removing import objects_in_ledger
 from failover.controller.decisions.superseding import view_after_superseding
 from failover.controller.decisions.verbs import read_message
 from failover.controller.state.context import Context
@@ -78,7 +79,10 @@ def dry_run(context: Context, message: dict[str, Any]) -> list[Refusal]:
         if isinstance(request, api.Planning):
             wanted = plan_request(context, request, PERSON)
             snapshot, situation = view_after_superseding((), context, wanted, context.judgement)
-            snapshot = snapshot_for_request(snapshot, context, wanted, snapshot.objects)
+            objects = (
+                objects_in_ledger(context, wanted) if wanted.run_kind.removes_objects else snapshot.objects
+            )
+            snapshot = snapshot_for_request(snapshot, context, wanted, objects)
             plan = make_plan(snapshot, context.policy, wanted)
             return list(check_plan(context, plan, snapshot, situation, PERSON)[1])
     except (UsageError, Refused) as error:

@@ -145,6 +145,19 @@ def _is_extra(context: Context, cluster: ClusterName, row: OwnedObject) -> bool:
     return wanted is not None and all(item.ref != row.ref for item in wanted)
 
 
+def objects_in_ledger(context: Context, wanted: PlanRequest) -> ObjectReadings:
+    """The objects to remove, without asking a cluster. Enough to try the guards and DNS, but not to plan a real run."""
+    return tuple(
+        ClusterObjects(
+            cluster=cluster,
+            taken_mono=context.now().mono,
+            owned=owned,
+            removal=_claims_of_others(context, wanted, cluster, owned),
+        )
+        for cluster, owned in rows_to_remove(context, wanted).rows.items()
+    )
+
+
 async def read_owned_objects(context: Context, removal: Removal) -> ObjectReadings:
     """Read the objects' state and any reasons to keep them. An unreachable cluster gets `taken_mono` None, and delays no other."""
     request = removal.request

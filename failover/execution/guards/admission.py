@@ -32,7 +32,7 @@ from failover.execution.guards.shed_rules import plan_shed_refusals
 from failover.execution.guards.suspension_rules import order_refusals
 from failover.execution.runs.fold import AUTOMATION
 from failover.model.drills import DRILL_PREFIX
-from failover.model.ids import ApplicationName, RunId
+from failover.model.ids import ApplicationName, DomainKind, RunId
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, Mode
 from failover.model.reasons import Refusal
@@ -103,10 +103,15 @@ def _run_refusals(plan: Plan, situation: GuardContext, actor: str) -> list[Refus
     elif plan.run_kind is RunKind.PREPARATION:
         found += prescale_removal_refusals(plan, situation)
         found += suspended_replacement_refusals(plan, situation)
-    elif not (plan.run_kind.about_names or plan.run_kind.about_addresses):
+    elif not (plan.run_kind.about_names or plan.run_kind.about_addresses or _prunes_leftovers(plan)):
         found += drain_source_refusals(plan, situation, automatic=automatic)
     found += blast_radius_refusals(plan, situation, automatic=automatic)
     return found
+
+
+def _prunes_leftovers(plan: Plan) -> bool:
+    """Whether the plan prunes only what the policy does not ask for. That moves no client, so its cluster need not serve."""
+    return plan.run_kind is RunKind.PRUNE and plan.domain.kind is DomainKind.FLEET
 
 
 def check_widening(plan: Plan, situation: GuardContext) -> tuple[Refusal, ...]:
