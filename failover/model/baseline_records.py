@@ -24,6 +24,15 @@ OUTSIDE = "outside"
 
 
 @value_type
+class UneditedBaseline:
+    """A cluster's baseline before a placement edit. It applies again once the placement has this digest."""
+
+    placement: str
+    replicas: int
+    derived: bool
+
+
+@value_type
 class BaselineReplicas:
     """The baseline replicas of one workload in one cluster, as a plan records them."""
 
@@ -44,6 +53,7 @@ class BaselineReplicas:
     """No inventory has shown the workload there yet, so the first count that is seen is not a change by a person."""
     missing: bool = later(False)
     """The workload did not exist there and has no baseline yet. The number with which it comes back becomes the baseline."""
+    unedited: UneditedBaseline | None = later(None)
 
 
 @value_type

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
 
-from failover.model.baseline_records import FormerLimits
+from failover.model.baseline_records import FormerLimits, UneditedBaseline
 from failover.model.codec import later
 from failover.model.fence_copies import decoded_copy
 from failover.model.ids import ApplicationName, ClusterName, RunId
@@ -40,6 +40,7 @@ class ClusterBaseline:
     unread: bool = later(False)
     missing: bool = later(False)
     limits: FormerLimits | None = later(None)
+    unedited: UneditedBaseline | None = later(None)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

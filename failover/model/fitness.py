@@ -60,6 +60,7 @@ class LiveControllerState:
     reads_standby_drills: bool = True
     reads_advice: bool = True
     """Its release knows the journal fields that `without_advice` removes."""
+    reads_unedited_baselines: bool = True
 
 
 def zone_gaps(lacks: Iterable[UnusableTarget]) -> frozenset[tuple[str, str]]:

@@ -146,9 +146,9 @@ class Snapshot:
     owned: frozenset[OwnedName] = frozenset()
     """The DNS names that failover has written, and therefore manages."""
     hosting: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
-    """Clusters that hold workloads which failover has created for an application. Set only when `status` looks for drift."""
+    """Clusters that hold workloads which failover has created for an application. Set only for `status` and deploys."""
     left_running: frozenset[tuple[ClusterName, WorkloadRef]] = frozenset()
-    """Workloads without manifests that have replicas in a cluster outside their placement. Like `hosting`, set only for `status`."""
+    """Workloads without manifests that have replicas in a cluster outside their placement. Set only for `status`."""
     usual: Mapping[tuple[ApplicationName, WorkloadRef], Mapping[ClusterName, int]] = field(
         default_factory=dict
     )

@@ -5,7 +5,7 @@ from typing import Any
 
 from failover.lab.virtual import run_virtual
 from failover.model.journal import RunState
-from failover.model.policy import Mode
+from failover.model.policy import Mode, Writers
 from failover.status.conditions import conditions_of
 from failover.status.headline import headline_of
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet, runs
@@ -130,14 +130,17 @@ def test_a_prune_is_offered_as_runnable_only_once_the_cluster_has_left_dns() -> 
         await deployed.deploy()
         fleet, (left, *others) = deployed.fleet, deployed.clusters
         (shop,) = policy().applications
-        smaller = replace(site(tuple(others)), dns=(replace(shop.dns[0], clusters=tuple(others)),))
+        smaller = replace(
+            site(tuple(others), Mode.RECOMMEND, Writers.MANY),
+            dns=(replace(shop.dns[0], clusters=tuple(others)),),
+        )
         await fleet.controller.in_force.use_policy(
             policy(applications=(smaller,), generation="fedcba9876543210")
         )
 
         def refusal() -> str:
             return (
-                fleet.controller.status()
+                fleet.controller.conditions.fresh_status()
                 .get("refused_commands", {})
                 .get(f"failover prune site --cluster {left}", "")
             )

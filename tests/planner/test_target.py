@@ -5,6 +5,7 @@ from itertools import permutations
 
 import pytest
 
+from failover.execution.journal.run_history import RunHistory
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Mode, OnShortage, PlacementRule
@@ -109,6 +110,58 @@ def test_after_an_edit_of_the_weights_during_a_move_likewise_and_in_a_quiet_flee
     stage.lose(EAST)
     edited(stage, rules=heavy).fail_back(EAST)
     assert running(stage) == {EAST: 6, NORTH: 3, WEST: 3}
+
+
+@pytest.mark.parametrize("when", ["before the move", "before the edit", "after the edit"])
+def test_undoing_an_edit_brings_back_the_count_that_a_person_has_set(when: str) -> None:
+    stage = shop()
+    if when == "before the move":
+        stage.set(NORTH, 10)
+    stage.lose(EAST)
+    if when == "before the edit":
+        stage.set(NORTH, 10)
+    edited(stage, rules=(PlacementRule(cluster=EAST, weight=4), *placed(NORTH, WEST))).drain(WEST)
+    if when == "after the edit":
+        stage.set(NORTH, 10)
+    stage.fail_back(WEST)
+    edited(stage, rules=placed(*THREE)).fail_back(EAST)
+    assert (running(stage), differences(stage)) == ({EAST: 4, NORTH: 10, WEST: 4}, [])
+
+
+def test_undoing_an_edit_does_not_undo_a_deploy() -> None:
+    stage = shop()
+    stage.lose(EAST)
+    edited(stage, rules=(PlacementRule(cluster=EAST, weight=4), *placed(NORTH, WEST)))
+    edited(stage, parts=(Part("web", 18),)).deploy()
+    edited(stage, rules=placed(*THREE)).fail_back(EAST)
+    assert running(stage) == dict.fromkeys(THREE, 6)
+
+
+@pytest.mark.parametrize("north", [6, 7])
+def test_an_empty_cluster_that_rejoins_the_placement_gets_the_share_that_a_deploy_gave_away(
+    north: int,
+) -> None:
+    stage = shop().set(EAST, 0)
+    snapshot = replace(edited(stage, rules=placed(NORTH, WEST)).snapshot, hosting=frozenset({(EAST, "shop")}))
+    stage.carry_out(plan(snapshot, stage.policy, stage.request(RunKind.DEPLOY, by_person=True)))
+    if north != running(stage)[NORTH]:
+        stage.set(NORTH, north)
+    snapshot = edited(stage, rules=placed(*THREE)).snapshot
+    inventories = {one.cluster: one for one in snapshot.inventories}
+    moves = RunHistory(tuple(stage.runs), stage.policy).moves_as_read(inventories, snapshot.now)
+    request = stage.request(RunKind.SYNC, by_person=True)
+    stage.carry_out(plan(replace(snapshot, resting=moves.records), stage.policy, request))
+    assert running(stage) == {EAST: 4, NORTH: 4 if north == 6 else 7, WEST: 4}
+
+
+def test_replicas_that_a_deploy_cannot_remove_are_surplus() -> None:
+    stage = shop()
+    stage.kinds[EAST] = VerdictKind.CONTROL_PLANE_DOWN
+    edited(stage, parts=(Part("web", 9),)).deploy()
+    stage.kinds.clear()
+    assert (running(stage)[EAST], differences(stage)) == (4, ["surplus-replicas"])
+    stage.sync()
+    assert running(stage) == dict.fromkeys(THREE, 3)
 
 
 @pytest.mark.parametrize("order", list(permutations(THREE)))

@@ -13,16 +13,22 @@ from failover.model.codec import canonical_json
 from failover.model.errors import UsageError
 from failover.model.policy import OnShortage
 from tests.controller import test_standby_drills as drills
+from tests.controller.test_intended_state import ended, start
+from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 from tests.controller.test_slow_api_servers import slow_down
 from tests.promises.journal_fields import journal_fields
 from tests.support.database_fleet import NORTH, SOUTH, WEST, DatabaseFleet, database_policy, play
 from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import a_site
+from tests.support.policies import policy
 
 KNOWN = set((Path(__file__).parent / "before-incidents/journal-fields.txt").read_text().split())
 ADVICE = {"ApplicationPlan.unknown_capacity", "ObjectRow.replaceable", "Refusal.to_replace"}
 OF_STANDBY_DRILLS = {"DrillBegan.standbys", "DrillMeasured.standbys"} | {
     f"DrilledStandby.{name}" for name in ("application", "cluster", "faults", "gaps", "ran")
+}
+OF_EDITS = {"BaselineReplicas.unedited", "ClusterBaseline.unedited"} | {
+    f"UneditedBaseline.{name}" for name in ("derived", "placement", "replicas")
 }
 
 
@@ -39,7 +45,7 @@ async def journaled_advice(fleet: FakeFleet) -> set[str]:
 
 
 def test_every_new_field_is_kept_from_an_older_standby() -> None:
-    assert journal_fields() - KNOWN == ADVICE | OF_STANDBY_DRILLS
+    assert journal_fields() - KNOWN == ADVICE | OF_STANDBY_DRILLS | OF_EDITS
 
 
 @pytest.mark.parametrize("upgraded", [False, True])
@@ -81,6 +87,26 @@ def test_an_immutable_field_in_the_plan_or_during_the_run(*, field: str, upgrade
         assert await journaled_advice(site.fleet) == ({field} if upgraded else set())
         assert ("--replace ConfigMap/pages" in outcome_of(run.plan, run).next_command) is upgraded
         await site.fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("upgraded", [False, True])
+def test_a_placement_edit_during_a_move(*, upgraded: bool) -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        add_standby(fleet, upgraded=upgraded)
+        await start(fleet, "drain", domain="cluster/north-1")
+        await ended(fleet)
+        (shop,) = policy().applications
+        first, *others = shop.workloads[0].placement
+        web = replace(shop.workloads[0], placement=(replace(first, weight=2 * first.weight), *others))
+        edit = policy(applications=(replace(shop, workloads=(web,)),), generation="fedcba9876543210")
+        await fleet.controller.in_force.use_policy(edit)
+        await start(fleet, "failback", domain="cluster/north-1", overrides=["not-stable"])
+        text = canonical_json(await fleet.controller.context.ports.store.entries(after=0, limit=10_000))
+        assert ('"unedited":' in text) is upgraded
+        await fleet.stop()
 
     run_virtual(story())
 

@@ -202,7 +202,13 @@ def snapshot_for_request(
     jobs = tuple(
         (cluster, row) for cluster, rows in sorted(context.ledger) for row in rows.values() if row.ref.is_job
     )
-    return replace(snapshot, releases=_releases(context, wanted), objects=objects, jobs=jobs)
+    hosting = frozenset(
+        (cluster, row.application)
+        for cluster, rows in context.ledger
+        for row in rows.values()
+        if row.ref.workload
+    )
+    return replace(snapshot, releases=_releases(context, wanted), objects=objects, jobs=jobs, hosting=hosting)
 
 
 def with_last_deploy(plan: Plan, context: Context, actor: str) -> Plan:

@@ -45,6 +45,7 @@ class Note:
     reads_suspensions: bool = False
     reads_advice: bool = False
     reads_standby_drills: bool = False
+    reads_unedited_baselines: bool = False
     volume: Space | None = None
     backups: BackupState | None = None
     bursts: BurstOrder | None = later(None)

@@ -108,6 +108,7 @@ class Peers:
             reads_kept=True,
             reads_suspensions=True,
             reads_advice=True,
+            reads_unedited_baselines=True,
             reads_standby_drills=True,
             bursts=self.bursts,
             backups=context.backups if context.backups != BackupState() else None,
@@ -227,6 +228,7 @@ class Peers:
             reads_kept=note.reads_kept,
             reads_suspensions=note.reads_suspensions,
             reads_advice=note.reads_advice,
+            reads_unedited_baselines=note.reads_unedited_baselines,
             reads_standby_drills=note.reads_standby_drills,
         )
 

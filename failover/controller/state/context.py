@@ -52,7 +52,12 @@ from failover.model.image_history import ImageHistories
 from failover.model.journal import ClockJumped, Entry, JournalEntry, LeaderChanged, Run, RunState
 from failover.model.objects import ClusterObjects, ObjectRef
 from failover.model.observation import ProbeDefinition
-from failover.model.older_readers import WITH_ADVICE, without_advice
+from failover.model.older_readers import (
+    WITH_ADVICE,
+    WITH_BASELINES,
+    without_advice,
+    without_unedited_baselines,
+)
 from failover.model.operator_state import OPERATOR_STATE_KEY, OperatorState
 from failover.model.plan import RunKind
 from failover.model.policy import Policy
@@ -234,6 +239,10 @@ class Context:
             one.reads_advice for one in self.controllers()
         ):
             entries = [(run, without_advice(entry)) for run, entry in entries]
+        if any(isinstance(one, WITH_BASELINES) for _, one in entries) and not all(
+            one.reads_unedited_baselines for one in self.controllers()
+        ):
+            entries = [(run, without_unedited_baselines(entry)) for run, entry in entries]
         if not self._unjournaled_jump():
             return await self._append(epoch, entries)  # those that wait share the store's next transaction
         async with self._append_lock:

@@ -45,6 +45,7 @@ def baselines_of(records: Mapping[ClusterName, BaselineRecord]) -> WorkloadBasel
             autoscaled=one.resting.autoscaled,
             unread=one.resting.unread,
             missing=one.resting.missing,
+            unedited=one.resting.unedited,
             limits=one.limits,
         )
         for name, one in records.items()
@@ -69,6 +70,7 @@ def records_in(baselines: WorkloadBaselines, written_at: datetime) -> dict[Clust
                 autoscaled=one.autoscaled,
                 unread=one.unread,
                 missing=one.missing,
+                unedited=one.unedited,
             ),
             run=baselines.run,
             set_to=one.set_to,

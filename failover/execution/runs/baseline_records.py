@@ -233,7 +233,9 @@ def _with_replicas(
         and seen.number
         and not (known.resting.autoscaled or on_the_way or writer_leaves)
     ):
-        known = replace(known, resting=replace(known.resting, replicas=seen.number), set_to=seen.number)
+        unedited = known.resting.unedited and replace(known.resting.unedited, replicas=seen.number)
+        chosen = replace(known.resting, replicas=seen.number, unedited=unedited)
+        known = replace(known, resting=chosen, set_to=seen.number)
     if not landed:
         known = replace(known, set_to=step.after) if _lost_write_race(run, step) else known
         return replace(known, replicas_write=_unconfirmed_write(earlier, step, progress, owner))

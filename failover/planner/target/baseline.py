@@ -7,10 +7,11 @@ from those records, and divides the total again if the placement has changed.
 """
 
 from collections.abc import Collection, Mapping
+from dataclasses import field
 
 from msgspec import structs
 
-from failover.model.baseline_records import UNDIVIDED
+from failover.model.baseline_records import OUTSIDE, UNDIVIDED
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, Strategy, Workload, WorkloadRef
@@ -25,6 +26,7 @@ from failover.planner.target.cluster_replicas import ClusterReplicas
 from failover.planner.target.division import divide_replicas, fill_by_weight, placement_digest
 from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.target.succession import replaced_clusters
+from failover.planner.target.undone_edits import UneditedBaselines, restored_baselines, unedited_baselines
 from failover.planner.together.groups import Group, groups_of, runs_in_each
 
 Baseline = dict[ClusterName, int]
@@ -33,12 +35,13 @@ Baseline = dict[ClusterName, int]
 @value_type
 class WorkloadReplicas:
     """Holds a workload's baseline and current replicas, by cluster. `derived` means that the baseline was computed from a total,
-    not observed.
+    not observed. `unedited` is the baseline before a placement edit.
     """
 
     workload: Workload
     clusters: Mapping[ClusterName, ClusterReplicas]
     derived: bool = False
+    unedited: UneditedBaselines = field(default_factory=dict)
 
     @property
     def total(self) -> int:
@@ -72,6 +75,17 @@ def _compute_baseline(fleet: FleetView, application: Application) -> BaselineRow
     for item in found.values() if fleet.residents else ():
         found[item.workload.ref] = _without_standbys(fleet, application, item, found)
     totals = {ref: total for ref, item in found.items() if (total := _edited_total(fleet, item)) is not None}
+    for ref, item in found.items():
+        if not (unedited := _before_edit(fleet, application, item)):
+            continue
+        if restored := restored_baselines(item.workload, unedited):
+            counts = dict.fromkeys(item.clusters, 0) | {name: one.replicas for name, one in restored.items()}
+            found[ref] = replace(
+                item.with_baseline(counts), derived=any(one.derived for one in restored.values())
+            )
+            totals.pop(ref, None)
+        else:
+            found[ref] = replace(item, unedited=unedited)
     for ref in list(totals):
         if replaced := replaced_clusters(fleet, found[ref].workload):
             found[ref] = found[ref].with_baseline(dict.fromkeys(replaced, 0))
@@ -93,6 +107,14 @@ def _compute_baseline(fleet: FleetView, application: Application) -> BaselineRow
         after = {name: count for name, count in item.resting.items() if name not in pinned}
         anew[ref] = item.with_baseline(within_capacity(fleet, item.workload, found[ref].resting, after))
     return anew
+
+
+def _before_edit(fleet: FleetView, application: Application, item: WorkloadReplicas) -> UneditedBaselines:
+    """Returns the baseline before a placement edit, unless a writer decides where the workload runs."""
+    records = fleet.moves.records.get(item.workload.ref)
+    if not records or application.beside is not None or is_single_writer(fleet, item.workload):
+        return {}
+    return unedited_baselines(item.workload, records, item.clusters)
 
 
 def _baseline_is_at_standby(item: WorkloadReplicas) -> bool:
@@ -208,16 +230,31 @@ def _edited_total(fleet: FleetView, item: WorkloadReplicas) -> int | None:
     unrecorded = (fleet.read_state(name, item.workload.ref) for name in placed - records.keys())
     came_back = any(state is None or (state.wanted and is_set_by_failover(state)) for state in unrecorded)
     if (came_back or UNDIVIDED in digests) and (written := manifest_total(fleet, item.workload)) is not None:
-        return written
+        return written + _added_by_people(item, written)
     if has_unknown_total(fleet, item):
         return None
     departed = any(one.resting.replicas for name, one in records.items() if name not in placed)
     if departed or digests - {"", UNDIVIDED, placement_digest(item.workload)}:
+        if OUTSIDE in digests:
+            known = {name for name, one in records.items() if not (one.resting.missing or one.resting.unread)}
+            recorded = sum(
+                records[name].resting.replicas if one.by_person and name in known else one.resting
+                for name, one in item.clusters.items()
+            )
+            return recorded + _added_by_people(item, recorded)
         return sum(
             records[name].resting.replicas if one.by_person and name not in placed else one.resting
             for name, one in item.clusters.items()
         )
     return None
+
+
+def _added_by_people(item: WorkloadReplicas, total: int) -> int:
+    """How far people's counts exceed their clusters' shares of the total. The other clusters do not pay for that."""
+    shares = divide_replicas(total, item.workload, {}, {})
+    return sum(
+        max(0, item.at(name).resting - share) for name, share in shares.items() if item.at(name).by_person
+    )
 
 
 def has_unknown_total(fleet: FleetView, item: WorkloadReplicas) -> bool:

@@ -27,6 +27,7 @@ from failover.planner.target.baseline import (
     redivide_baseline,
 )
 from failover.planner.target.division import divide_replicas, fill_by_weight, placement_digest
+from failover.planner.target.target import may_change
 
 
 def baseline_rows(
@@ -41,12 +42,41 @@ def baseline_rows(
     moves = bool(fleet.sources) and not fleet.request.run_kind.about_applications
     found: list[BaselineReplicas] = []
     for application in (one for one in fleet.policy.applications if one.name in names):
-        part = by_name.get(application.name)
+        part, before = by_name.get(application.name), baseline_of(fleet, application)
         for ref, item in _baseline_after_plan(fleet, application, part).items():
             differs = any(one.added for one in item.clusters.values())
             if (moves and part is not None) or differs or ref in scaled or ref in fleet.moves.records:
-                found += _rows(fleet, application, item)
+                outdated = item.unedited and _sets_baseline(fleet, before[ref], item)
+                found += _rows(fleet, application, replace(item, unedited={}) if outdated else item)
+                found += _rows_of_replaced(fleet, application, item)
     return tuple(found)
+
+
+def _rows_of_replaced(
+    fleet: FleetView, application: Application, item: WorkloadReplicas
+) -> Iterator[BaselineReplicas]:
+    """Records the clusters outside the placement whose share a deploy gives to the others, so that they get it back if they rejoin."""
+    if fleet.request.run_kind is not RunKind.DEPLOY or item.total != manifest_total(fleet, item.workload):
+        return
+    placed = {rule.cluster for one in application.workloads for rule in one.placement}
+    for name in sorted(fleet.entries.keys() - placed - item.clusters.keys()):
+        if (name, application.name) in fleet.snapshot.hosting:
+            yield BaselineReplicas(
+                application=application.name,
+                workload=item.workload.ref,
+                cluster=name,
+                replicas=0,
+                placement=OUTSIDE,
+                found=0,
+                derived=True,
+            )
+
+
+def _sets_baseline(fleet: FleetView, before: WorkloadReplicas, after: WorkloadReplicas) -> bool:
+    """Whether the plan sets a baseline or a total of its own, which undoing a placement edit must not undo."""
+    total = sum(one.replicas for one in after.unedited.values())
+    deploys = fleet.request.run_kind is RunKind.DEPLOY
+    return after.resting != before.resting or (deploys and after.total != total)
 
 
 def _baseline_after_plan(
@@ -105,6 +135,7 @@ def _baseline_after_deploy(
             not quiet
             or (part.held_back and item.total != released.replicas)
             or _skips_unhealthy_cluster(fleet, item.workload, after)
+            or _leaves_surplus(fleet, item, after)
         ):
             unpinned = {name: structs.replace(one, by_person=False) for name, one in item.clusters.items()}
             found[ref], totals[ref] = replace(item, clusters=unpinned), released.replicas
@@ -138,6 +169,15 @@ def _skips_unhealthy_cluster(fleet: FleetView, workload: Workload, after: Mappin
     return any(shares.get(name) for name in unwell)
 
 
+def _leaves_surplus(fleet: FleetView, item: WorkloadReplicas, after: Mapping[ClusterName, int]) -> bool:
+    """Whether the total stays above that of the manifests, because a cluster cannot be scaled down just now."""
+    written = manifest_total(fleet, item.workload)
+    if written is None or written == item.total or sum(after.values()) <= written:
+        return False
+    shares = divide_replicas(written, item.workload, after, {})
+    return any(count > shares.get(name, 0) and not may_change(fleet, name) for name, count in after.items())
+
+
 def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) -> Iterator[BaselineReplicas]:
     """Yields the baseline to record for one workload in each of its clusters."""
     ref, placement = item.workload.ref, placement_digest(item.workload)
@@ -167,4 +207,5 @@ def _rows(fleet: FleetView, application: Application, item: WorkloadReplicas) ->
             autoscaled=known.resting.autoscaled if stands and known else bool(state and state.autoscaler),
             unread=state is None and (known is None or known.resting.unread),
             missing=absent and no_baseline and item.workload.released is None,
+            unedited=item.unedited.get(name),
         )

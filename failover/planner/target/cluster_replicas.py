@@ -210,11 +210,11 @@ def has_unrecorded_count(
         state = seen.workload(workload.ref) if seen is not None else None
         if seen is None or state is None or state.autoscaler is not None:
             continue
-        if record is None:
+        if record is None or record.resting.placement == OUTSIDE:
             if workload.released is not None and state.wanted and is_set_by_failover(state):
                 return True
-        elif record.resting.placement == OUTSIDE:
-            return state.wanted == record.set_to and (record.set_to != 0 or record.resting.derived)
+            if record is not None:
+                return state.wanted == record.set_to and (record.set_to != 0 or record.resting.derived)
         elif state.wanted != record.set_to and (
             _owner_of_replicas(record, state, now.wall_of(seen.taken_mono), away=False) is Owner.OURS
         ):
