@@ -103,7 +103,7 @@ def test_seeds_vary_headroom_and_the_start_of_pods() -> None:
 def test_every_unfixed_story_exists_and_can_be_read() -> None:
     stories = {path.stem: read_saved_seed(path) for path in CORPUS}
     assert {name for name, _ in UNFIXED.known if not name.isdigit()} <= stories.keys()
-    assert stories["110-unshrunk"].fleet.behaviour == PLAIN_BEHAVIOUR != shape_of(110).behaviour
+    assert stories["101-back-and-not-judged"].fleet.behaviour == PLAIN_BEHAVIOUR != shape_of(101).behaviour
 
 
 def test_most_fleets_have_notifiers_and_any_fault_may_last_to_the_end() -> None:
