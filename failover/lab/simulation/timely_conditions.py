@@ -6,6 +6,7 @@ report pages as needless or late.
 """
 
 from failover.controller.pace import Pace
+from failover.controller.state.observed import ObservedFleet
 from failover.health.checks.series import PAGE_AFTER_S
 from failover.lab.simulation.world import SimulatedWorld
 from failover.status.condition import Severity
@@ -17,9 +18,11 @@ PAGE_RECHECK_S = 10.0
 async def evaluate_in_time(world: SimulatedWorld) -> None:
     """Evaluate the conditions ten seconds after a page begins, and when a warning about failing clients is due to become a page.
 
-    Also evaluate them when a controller sees its DNS provider withhold other records, since an overload counts from its first evaluation.
+    Also evaluate them when a controller sees its DNS provider withhold other records, or reads a count that a person has set,
+    since an overload counts from its first evaluation.
     """
     withheld: dict[int, object] = {}
+    scalings: dict[int, int] = {}
     first_seen: dict[tuple[int, tuple[str, str], Severity], float] = {}
     while True:
         await world.clock.sleep(PRODUCTION_INTERVAL_S)
@@ -30,6 +33,8 @@ async def evaluate_in_time(world: SimulatedWorld) -> None:
             watch, is_due = process.controller.conditions, False
             if (values := process.controller.context.observed.withheld.values) != withheld.get(number, {}):
                 withheld[number], is_due = values, True
+            if (read := _scalings_read(world, process.controller.context.observed)) > scalings.get(number, 0):
+                scalings[number], is_due = read, True
             for one in watch.conditions.values():
                 key = (number, one.key, one.severity)
                 age_s = world.mono - first_seen.setdefault(key, before.get(key, world.mono))
@@ -39,3 +44,13 @@ async def evaluate_in_time(world: SimulatedWorld) -> None:
                     is_due |= PAGE_AFTER_S <= age_s < PAGE_AFTER_S + PRODUCTION_INTERVAL_S
             if is_due:
                 watch.fresh_status()
+
+
+def _scalings_read(world: SimulatedWorld, observed: ObservedFleet) -> int:
+    """How many changes by `kubectl scale` are older than the inventory of their cluster."""
+    return sum(
+        manager == "kubectl" and at <= observed.read_at[name]
+        for name, cluster in world.clusters.items()
+        if name in observed.read_at
+        for at, _, _, manager in cluster.scaled_by
+    )
