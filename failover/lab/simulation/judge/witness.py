@@ -248,14 +248,18 @@ class Witness:
         While something is wrong, a simulated operator runs the commands that `status` suggests, up to a time limit.
         """
         world, began = self._world, self._world.mono
+        repaired_at: float | None = None
         await world.clock.sleep(EVALUATION_WAIT_S)
         while True:
             self.record.ending = self._ending()
             wrong = {one.check for one in wrong_ending(self.record)} - {"lost-write"}
-            patience_s = PATIENCE_S if "endless-page" in wrong else DETECTION_S + 2 * SECONDS_LATE_S
-            if not wrong or world.mono - began > patience_s:
+            # A page cannot begin to close before the operator has repaired its cause. Only the first repair counts.
+            pages_until = (repaired_at or began) + PATIENCE_S
+            until = pages_until if "endless-page" in wrong else began + DETECTION_S + 2 * SECONDS_LATE_S
+            if not wrong or world.mono > until:
                 return
-            await follow_status(world, lambda: True)
+            if await follow_status(world, lambda: True) and repaired_at is None:
+                repaired_at = world.mono
             await world.clock.sleep(RETRY_S)
 
     def _set_by_others(self) -> frozenset[tuple[str, str, int]]:
