@@ -7,14 +7,15 @@ from failover.planner.clients.needs import clients_in
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import candidates
 from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.target.shares import replace_delisted
 from failover.planner.target.target import Target, Targets
-from failover.planner.together.groups import group_by_workload
+from failover.planner.together.groups import group_by_workload, published_in
 
 
 def start_standby(
     fleet: FleetView, application: Application, targets: Targets, capacity: FleetCapacity
 ) -> None:
-    """Gives the first standby that can run the whole application its minimum. `replace_delisted` adds the rest."""
+    """Gives the first standby that can run the whole application the replicas for its share of the clients."""
     groups = group_by_workload(fleet, application)
     if application.name in fleet.unproven or any(one.writers for one in groups.values()):
         return
@@ -34,6 +35,7 @@ def start_standby(
         if all(_reserve(fleet, application, one, name, least[one.ref], capacity) for one in parts):
             for one in parts:
                 one.goal[name] = least[one.ref]
+            replace_delisted(fleet, application, targets, {name, *published_in(fleet, application)}, capacity)
             return
         capacity.rollback(savepoint)
 

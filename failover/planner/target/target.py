@@ -260,8 +260,12 @@ def remove_replacements(
     if runs_in_each(fleet, target.workload):
         goal |= (
             {}
-            if target.has_absent_baseline or suspended or exceeds_maximums(fleet, application)
-            else {name: rows.at(name).resting for name in raised}
+            if target.has_absent_baseline or suspended
+            else {
+                name: rows.at(name).resting
+                for name in raised
+                if not (name in reached and exceeds_maximums(fleet, application))
+            }
         )
         return
     idle = {*idle, *suspended}
