@@ -175,7 +175,7 @@ class ServedShares:
         counts = {ready.get((cluster, one.ref)) for one in self.application.workloads}
         return counts == {0} or any(ready.get((cluster, ref)) == 0 for ref in needed)
 
-    def _serves(self, cluster: ClusterName, *, unless_down: bool) -> bool:
+    def _serves(self, cluster: ClusterName, *, unless_down: bool = False) -> bool:
         """Whether the cluster passes its probes and is not known to lack replicas. `unless_down`: one vantage that reaches it is
         enough, and so is having no probe results.
         """
