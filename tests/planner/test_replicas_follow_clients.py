@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import PlacementRule, Policy
@@ -69,8 +71,11 @@ def test_the_idle_replicas_replace_none_that_are_lost() -> None:
     assert running(stage) == TAKEN_OVER
 
 
-def test_a_cluster_keeps_its_clients_while_their_replicas_fit_nowhere_else() -> None:
-    stage = shop(EAST, NORTH, room=5)
+@pytest.mark.parametrize(("listed", "floor"), [((EAST, NORTH), 100), ((EAST,), 30)])
+def test_a_cluster_keeps_its_clients_while_their_replicas_fit_nowhere_else(
+    listed: tuple[ClusterName, ...], floor: int
+) -> None:
+    stage = edited(shop(*listed, room=5), more={"floor": floor})
     assert [one.code for one in stage.sync().applications[0].held_back] == ["capacity-floor"]
     stage.deploy()
     assert (running(stage), stage.published["shop"]) == (dict.fromkeys(THREE, 4), set(THREE))

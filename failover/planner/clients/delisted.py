@@ -11,6 +11,7 @@ from math import ceil
 from failover.model.dns_names import canonical_value
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload
+from failover.planner.clients.floor import floor_replicas
 from failover.planner.clients.load import least_replicas
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.fleet_view import FleetView
@@ -51,6 +52,13 @@ def _has_foreign_address(fleet: FleetView, clients: Clients) -> bool:
         (name.record_type, canonical_value(name.record_type, value)) not in fleet.owners
         for name, held in clients.names.items()
         for value in held.answered
+    )
+
+
+def takeover_minimum(application: Application, replicas: int) -> int:
+    """How many of a cluster's `takeover_replicas` must run before the clients move. A low `floor` permits no overload."""
+    return max(
+        ceil(floor_replicas(demand=replicas, floor=application.floor)), least_replicas(Fraction(replicas))
     )
 
 

@@ -17,7 +17,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
-from failover.planner.clients.floor import keeps_floor
+from failover.planner.clients.delisted import takeover_minimum
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import need_during_drain, service
 from failover.planner.desired.names import AfterPlan, duties_of, serving_workloads
@@ -254,12 +254,16 @@ def _describe_shortfall(
         )
     wanted = takeover_of(fleet, application, target, published_in(fleet, application, ramp.net))
     for name, count in sorted(wanted.items()):
-        if not keeps_floor(ready=target.goal[name], demand=count, floor=floor):
+        able, least = (
+            target.goal.get(name, 0) - target.stuck.get(name, 0),
+            takeover_minimum(application, count),
+        )
+        if able < least:
             return (
-                f"cluster {name} can run only {target.goal[name]} replicas of {target.ref}, but its traffic needs "
-                f"{count}, and the policy's `floor` requires {floor} % of them"
+                f"cluster {name} can run only {max(0, able)} replicas of {target.ref}, but its traffic needs {count}, "
+                f"and at least {least} must be ready; add capacity, or raise the placement's `max`"
             )
-    # A low floor does not permit an overload.
+    # The floor asks for no more replicas than the others ever ran, but they get all the clients.
     need = need_during_drain(now, need, leaving)
     ready = {
         name: state.ready for name in target.goal if (state := fleet.state(name, target.ref)) is not None

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable
 from failover.model.ids import ClusterName, StepId
 from failover.model.policy import Application
 from failover.model.steps import Step
+from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.desired.versions import VersionUpdate, version_update_steps
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.ramp import Ramp, ramp_steps
@@ -33,8 +34,7 @@ def failback_steps(
     )
     grow = build.grow(row for target in replicated for row in _additions(fleet, target))
     beside = published_in(fleet, application) - fleet.sources if fleet.sources else frozenset()
-    joining = published_in(fleet, application, ramp.net) - published_in(fleet, application)
-    awaited = _replicas_to_await(fleet, application, replicated, joining)
+    awaited = _replicas_to_await(fleet, application, replicated, _gaining_clusters(fleet, application, ramp))
     ready = _wait_for_originals(
         build, "many-home", (row for row in awaited if row[0] not in beside), ids(grow)
     )
@@ -73,6 +73,13 @@ def failback_steps(
     return (*first, *writing, *rolled_out, *records, *others, *release)
 
 
+def _gaining_clusters(fleet: FleetView, application: Application, ramp: Ramp) -> frozenset[ClusterName]:
+    """The clusters that join DNS, or take over from a serving cluster that the policy has taken out of DNS."""
+    before, after = published_in(fleet, application), published_in(fleet, application, ramp.net)
+    delisted = {name for one in application.workloads for name in delisted_clusters(fleet, application, one)}
+    return after if any(map(fleet.credited, delisted & (before - after))) else after - before
+
+
 def _additions(fleet: FleetView, target: Target) -> list[Resize]:
     return [
         Resize.of(change.cluster, change.state, change.after, "restores the desired replica count")
@@ -100,10 +107,10 @@ def _replicas_to_await(
     fleet: FleetView,
     application: Application,
     targets: Collection[Target],
-    joining: Collection[ClusterName] = (),
+    gaining: Collection[ClusterName] = (),
 ) -> list[ReadyTarget]:
     """Return the replica counts that must be ready in the clusters that return, scale up, or follow a new database primary into
-    DNS. Any other cluster `joining` DNS is awaited if its replicas are still starting.
+    DNS. Any other cluster `gaining` clients is awaited if its replicas are still starting.
     """
     found = []
     for target in targets:
@@ -116,7 +123,7 @@ def _replicas_to_await(
             joins = fleet.gets_writer(application, name) and name not in published_in(fleet, application)
             if number and (name in fleet.sources or grows or joins):
                 found.append((name, target.ref, number))
-            elif name in joining and (state := fleet.state(name, target.ref)) is not None:
+            elif name in gaining and (state := fleet.state(name, target.ref)) is not None:
                 able = min(number, state.wanted - target.stuck.get(name, 0))
                 found += [(name, target.ref, able)] if state.ready < able else []
     return found

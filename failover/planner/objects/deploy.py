@@ -23,8 +23,7 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.steps import ObjectStep, Step, WaitReadyStep
 from failover.model.text import counted, join_abbreviated
-from failover.planner.clients.delisted import takeover_replicas
-from failover.planner.clients.floor import keeps_floor
+from failover.planner.clients.delisted import takeover_minimum, takeover_replicas
 from failover.planner.desired.names import AfterPlan, duties_of
 from failover.planner.desired.versions import with_newer_version
 from failover.planner.fleet_view import FleetView
@@ -211,7 +210,7 @@ def _plan_dns_changes(
     departed = fleet.entries.keys() - {cluster for name in application.dns for cluster in name.clusters}
     staying = {name for (name, _), count in after.items() if count} - departed
     if any(
-        not keeps_floor(ready=after.get((name, one.ref), 0), demand=count, floor=application.floor)
+        after.get((name, one.ref), 0) < takeover_minimum(application, count)
         for one in application.workloads
         for name, count in takeover_replicas(fleet, application, one, staying).items()
     ):  # a `sync` adds the replicas for their clients first
