@@ -39,6 +39,17 @@ def delisted_clusters(
     return frozenset(found.difference(clients.baseline_shares({}, beside=found)))
 
 
+def closed_by_database(
+    fleet: FleetView, application: Application, workload: Workload
+) -> frozenset[ClusterName]:
+    """The clusters that usually had clients, and are out of DNS because of a database's writer. Their replicas serve nobody."""
+    clients = clients_in(fleet, application)
+    if not (clients.known and _follows_database(fleet, application)):
+        return frozenset()
+    usual = fleet.snapshot.usual.get((application.name, workload.ref), {})
+    return frozenset(usual).difference(clients.listed, clients.shares({}))
+
+
 def _follows_database(fleet: FleetView, application: Application) -> bool:
     """Whether a database's writer decides which clusters the DNS names list."""
     used = (fleet.decisions.get(one.database) for one in application.databases)

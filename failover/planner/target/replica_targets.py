@@ -15,7 +15,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.values import value_type
-from failover.planner.clients.delisted import delisted_clusters
+from failover.planner.clients.delisted import closed_by_database, delisted_clusters
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.desired.names import AfterPlan, Duties, TrafficDuty, duties_of
@@ -178,8 +178,9 @@ def shrink_targets(
         for name, goal in one.goal.items()
     ):
         return targets
-    idle = clients_in(fleet, application).normally_published.difference(reached)
+    expecting = clients_in(fleet, application).normally_published
     for target in targets.values():
+        idle = (expecting | closed_by_database(fleet, application, target.workload)).difference(reached)
         if target.counted or fleet.request.run_kind is not RunKind.SYNC:
             follows = idle and need_of(fleet, application, target.workload).follows_names
             remove_replacements(fleet, application, target, reached, idle if follows else (), making_room)
