@@ -82,7 +82,9 @@ class ServedShares:
     def _compare_as_observed(self, label: str, before: Clients, after: Clients) -> Refusal | None:
         """Compares again if the provider withholds clusters that serve. No plan has sized the others for those clients."""
         withheld = (ClusterName(one) for name in before.names for one in before.withheld.get(name, ()))
-        serving = sorted(one for one in withheld if one in before.clusters and self._serves(one))
+        serving = sorted(
+            one for one in withheld if one in before.clusters and self._serves(one, unless_down=False)
+        )
         if not serving:
             return None
         found = replace(self, after_loss=True)._compare(label, before.observed, after.observed)
