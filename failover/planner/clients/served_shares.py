@@ -87,7 +87,11 @@ class ServedShares:
         )
         if not serving:
             return None
-        found = replace(self, after_loss=True)._compare(label, before.observed, after.observed)
+        # A run keeps the replicas to which the provider still sends clients.
+        kept = {place: max(count, self.ready.get(place, 0)) for place, count in self.ready_after.items()}
+        found = replace(self, after_loss=True, ready_after=kept)._compare(
+            label, before.observed, after.observed
+        )
         cause = f"the DNS provider's health checks fail for {', '.join(serving)}"
         return found and replace(found, sentence=f"{found.sentence}; {cause}")
 
