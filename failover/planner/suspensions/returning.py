@@ -46,7 +46,7 @@ def _would_be_swamped(situation: AddressSituation, place: AddressPlace, percent:
         here = (one for one in situation.other_workloads if one.baseline.get(place.cluster))
         situation = replace(situation, workloads=tuple(here))
     borne = min((highest_load(situation, one, one.clients) for one in situation.others(place)), default=0.0)
-    return round(_load(situation, place, percent) / max(1 / MIN_READY_SHARE, borne) + absent, 6) > 1
+    return round(_load(situation, place, percent) / max(float(1 / MIN_READY_SHARE), borne) + absent, 6) > 1
 
 
 def _is_due(situation: AddressSituation, place: AddressPlace) -> bool:
