@@ -14,7 +14,7 @@ from failover.dnszones.neighbours import ZonePolicyContext
 from failover.dnszones.readback.delegated_servers import DelegatedServers, PublishedServers
 from failover.dnszones.readback.fallbacks import fallbacks
 from failover.dnszones.readback.resolvers import resolver_answers
-from failover.dnszones.readback.samples import NameSample
+from failover.dnszones.readback.samples import SampledAnswers
 from failover.dnszones.steering.withheld import AnswerSampler, is_health_checked
 from failover.dnszones.switches.baselines import Documents
 from failover.dnszones.wire.names import absolute_name
@@ -88,7 +88,7 @@ class ZoneAdapter(DNSZone, ABC):
         """Samples the name servers for routing records that the provider finds unhealthy. A private zone has none to ask."""
         if self.private or not is_health_checked(held):
             return frozenset()
-        return await self._sampler.withheld(held, NameSample(self.entry, held).ask)
+        return await self._sampler.withheld(held, SampledAnswers(self.entry, held).ask)
 
     async def fallbacks(self, record_sets: Sequence[RecordSet]) -> tuple[Fallback, ...]:
         """Finds disabled routing records that the zone's name servers (for a private zone, its resolvers) still return."""

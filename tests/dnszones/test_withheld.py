@@ -13,7 +13,7 @@ import dns.message
 import dns.rrset
 import pytest
 
-from failover.dnszones.readback.samples import NameSample
+from failover.dnszones.readback.samples import SampledAnswers
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.dnszones.steering.steered_sets import Steering
 from failover.dnszones.steering.withheld import AnswerSampler
@@ -80,7 +80,7 @@ async def sampling(server: Server) -> AsyncIterator[Callable[[], Awaitable[froze
     zone, sampler = replace(policy().zones[0], authoritative=(own,), timeout_s=30), AnswerSampler()
     held = server.name.read(Steering(zone="", identifiers={name: name for name in ADDRESSES}))
     try:
-        yield lambda: sampler.withheld(held, NameSample(zone, held).ask)
+        yield lambda: sampler.withheld(held, SampledAnswers(zone, held).ask)
     finally:
         transport.close()
 

@@ -19,7 +19,7 @@ from failover.model.values import replace
 from failover.model.zones import Zone
 
 
-class NameSample:
+class SampledAnswers:
     """One round of questions for one DNS name. A server that stays silent is not asked again."""
 
     def __init__(self, zone: Zone, held: RecordSet) -> None:

@@ -22,7 +22,7 @@ WORSE = 0.03
 GAIN = 0.002
 """A smaller share of the requests is not worth a change."""
 
-Shares = Mapping[str, float]
+AnswerShares = Mapping[str, float]
 
 
 class ClusterLimits(NamedTuple):
@@ -57,7 +57,7 @@ class ApplicationFacts(NamedTuple):
 
     places: Mapping[str, PlaceFacts]
     demand: float
-    shares: Shares
+    shares: AnswerShares
     routing: Routing | None = None
     sheds: bool = False
 
@@ -83,7 +83,7 @@ class CopiedApplication:
         self.keeps_spares_s = ttl_s if facts.sheds else KEEPS_SPARES_S
         self.surprised_until = 0
         self.answer = facts.shares
-        self.published: list[Shares] = []
+        self.published: list[AnswerShares] = []
         self.served: dict[str, ServedPlace] = {}
         self.resolvers = Resolvers[str](ttl_s)
 
@@ -208,7 +208,9 @@ class ReferenceOperator:
             answer = wider if least < failing - GAIN else answer
         copy.answer = answer
 
-    def _served(self, name: str, answers: Shares, replicas: Mapping[str, int]) -> dict[str, ServedPlace]:
+    def _served(
+        self, name: str, answers: AnswerShares, replicas: Mapping[str, int]
+    ) -> dict[str, ServedPlace]:
         facts = self._facts.applications[name]
         each = self._facts.headroom / facts.demand if facts.demand else 1.0
         return {
@@ -228,18 +230,18 @@ class ReferenceOperator:
         return sum(failures_of(copy.resolvers.ask(given), copy.served))
 
 
-def _scaled(weights: Shares, total: float = 1.0) -> dict[str, float]:
+def _scaled(weights: AnswerShares, total: float = 1.0) -> dict[str, float]:
     factor = total / sum(weights.values())
     return {name: weight * factor for name, weight in weights.items()}
 
 
-def _mean(answers: Sequence[Shares]) -> Shares:
+def _mean(answers: Sequence[AnswerShares]) -> AnswerShares:
     if len(answers) < 2:
         return answers[0] if answers else {NO_ADDRESS: 1.0}
     return _scaled({name: sum(one.get(name, 0.0) for one in answers) for given in answers for name in given})
 
 
-def _possible_answers(facts: ApplicationFacts, served: Mapping[str, ServedPlace]) -> Iterator[Shares]:
+def _possible_answers(facts: ApplicationFacts, served: Mapping[str, ServedPlace]) -> Iterator[AnswerShares]:
     """The usual answer, then every choice of clusters. Weights follow the replicas, and foreign records keep their share."""
     yield facts.shares
     foreign = facts.shares.get(FOREIGN, 0.0)
@@ -255,7 +257,7 @@ def _possible_answers(facts: ApplicationFacts, served: Mapping[str, ServedPlace]
                 yield _scaled(weights, 1.0 - foreign) | ({FOREIGN: foreign} if foreign else {})
 
 
-def _best_answer(facts: ApplicationFacts, served: Mapping[str, ServedPlace]) -> tuple[float, Shares]:
+def _best_answer(facts: ApplicationFacts, served: Mapping[str, ServedPlace]) -> tuple[float, AnswerShares]:
     """The least share of failing requests, and the first answer that reaches it."""
     best = float("inf"), facts.shares
     for answer in _possible_answers(facts, served):
