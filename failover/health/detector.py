@@ -37,7 +37,7 @@ from failover.model.ids import ClusterName, Subject, VantageName
 from failover.model.observation import Signal
 from failover.model.time import Now
 from failover.model.values import replace
-from failover.model.verdict import Judgement, Verdict, VerdictKind
+from failover.model.verdict import Judgement, Verdict, VerdictKind, Vote
 
 RECOVERY_FRACTION = 0.5
 """A subject stays DEGRADED until its error share falls below this fraction of the objective's limit."""
@@ -245,6 +245,9 @@ def _judge_cluster(
         data = round_.tally(data_key, Signal.DATA_PLANE, seats, last.data if last else None)
         data_clock = round_.clock(data_key, data, confirm_clocks)
         kind = _verdict_kind(round_, subject, before, data, control)
+        confirming = kind.no_longer_serves and not (last is not None and last.verdict.confirmed)
+        if subject.application and confirming and _predates_return(data, judged[watched.subjects[0]].verdict):
+            data_clock = None
         failing = kind is not VerdictKind.HEALTHY and (_has_failed(data) or control.first_failure is not None)
         history = note_verdict(before, kind, timing, now_mono, failing=failing)
         if (
@@ -261,6 +264,14 @@ def _judge_cluster(
             control=control,
             valid_until=_valid_until(round_, verdict, history, data, control),
         )
+
+
+def _predates_return(application: Tally, cluster: Verdict) -> bool:
+    """Whether a vantage has only just seen the cluster answer again. Its probe of the application may have been sent before."""
+    back = {one.vantage for one in cluster.data.votes if one.successes == 1}
+    return cluster.kind is VerdictKind.UNKNOWN and any(
+        one.vote is Vote.DOWN and one.vantage in back for one in application.view.votes
+    )
 
 
 def _has_failed(data: Tally) -> bool:

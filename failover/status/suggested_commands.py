@@ -97,7 +97,7 @@ def tasks_of(status: Status, conditions: Sequence[Condition], now: float, user: 
     """
     groups: dict[object, list[Condition]] = {}
     tasks = (one for one in without_repeats(status, conditions) if one.shown is Shown.TASK)
-    for one in sorted(tasks, key=lambda one: SEVERITIES.index(one.severity)):
+    for one in sorted(tasks, key=lambda one: (SEVERITIES.index(one.severity), _only_explains(one))):
         groups.setdefault(one.commands or one.key, []).append(one)
     found, seen = list[Task](), set[str]()
     for *others, last in groups.values():
@@ -115,6 +115,12 @@ def tasks_of(status: Status, conditions: Sequence[Condition], now: float, user: 
             )
         )
     return found
+
+
+def _only_explains(condition: Condition) -> bool:
+    """A page that offers no remedy comes after those that do."""
+    verbs = [command.split()[1:2] for command in condition.commands]
+    return condition.severity is SEVERITIES[0] and verbs == [["explain"]]
 
 
 def without_repeats(status: Status, conditions: Sequence[Condition]) -> list[Condition]:

@@ -26,7 +26,7 @@ from failover.controller.status.records import record_row
 from failover.controller.status.run_rows import recent_runs
 from failover.controller.status.service import ServiceRows
 from failover.controller.status.suspensions import add_suspensions
-from failover.controller.status.unserved import Unserved, has_never_answered, is_reached
+from failover.controller.status.unserved import Unserved, has_just_returned, has_never_answered, is_reached
 from failover.controller.status.waiting import rollout_rows, waiting_rows
 from failover.controller.status.zone_rows import zone_rows
 from failover.controller.watches.pending_changes import (
@@ -250,7 +250,8 @@ def _cluster_row(
         "reachable": is_reachable(entry),
         "witness": name in policy.fleet.witnesses,
         "confirm_s": verdict.confirm_needed_s if verdict else 0.0,
-        "reached": verdict is not None and is_reached(verdict, policy.fleet.timing, now),
+        "reached": verdict is not None
+        and any(seen(verdict, policy.fleet.timing, now) for seen in (is_reached, has_just_returned)),
         "blocked": verdict.blocked if verdict else 0,
         "dead_addresses": dead_address_rows(policy, entry, judgement, observed.zones),
         "never_answered": verdict is not None and has_never_answered(verdict),

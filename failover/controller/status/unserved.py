@@ -26,6 +26,16 @@ def is_reached(verdict: Verdict, timing: Timing, now: Now) -> bool:
     return verdict.reached or (answered and not fails)
 
 
+def has_just_returned(verdict: Verdict, timing: Timing, now: Now) -> bool:
+    """Whether one vantage's first success has just ended a down verdict, and the others have yet to probe again."""
+    return (
+        verdict.kind is VerdictKind.UNKNOWN
+        and (now.wall - verdict.since).total_seconds() <= timing.interval_s
+        and _is_voted_down(verdict)
+        and any(one.successes == 1 for one in verdict.data.votes)
+    )
+
+
 def has_never_answered(verdict: Verdict) -> bool:
     """Whether the cluster has failed ever since this controller started. Nobody knows for how long it had failed before."""
     return verdict.last_success_mono is None and _is_voted_down(verdict)
