@@ -8,7 +8,6 @@ from collections.abc import Sequence
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import WEB
-from failover.lab.simulation.liveness import can_be_led
 from failover.lab.simulation.manifest_folder import INVOICES
 from failover.lab.simulation.simulated_targets import key_of
 from failover.lab.simulation.world import SimulatedWorld
@@ -56,8 +55,7 @@ class DueOnce(Oracle):
             )
 
     def finish(self) -> None:
-        """Only a leader can end an overlap. If a fault still prevents one, `settled` checks after that fault."""
-        if self.world.folder is not None and can_be_led(self.world):
+        if self.world.folder is not None:
             due = self._active_and_reachable()
             self.must(
                 len(due) <= 1,
