@@ -1,4 +1,4 @@
-"""What a simulation has cost clients beyond the reference operator's losses, and which results are never acceptable."""
+"""Counts a simulation's avoidable failed requests, and names the results that are never acceptable."""
 
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
@@ -13,7 +13,7 @@ UNDER_OK_S, AVOIDABLE_S, FEW_FAULTS = 120, 60, 2
 
 
 class Cost(NamedTuple):
-    """What clients have lost.
+    """The amount and duration of a simulation's failed requests.
 
     * `avoidable_s`: the avoidable failed requests, in seconds of all traffic. Each application has an equal part of the traffic.
     * `longest_avoidable_s`: the longest stretch in which at least 1 % of one application's requests fail avoidably.
@@ -56,7 +56,7 @@ def cost_of(record: JudgeRecord) -> Cost:
 
 
 def intolerable(violations: Sequence[Violation], cost: Cost, faults: int) -> list[Intolerable]:
-    """What is intolerable about a simulation in which so many `faults` took effect."""
+    """The limits that a simulation exceeds. `faults`: the number of faults that took effect."""
     found = {
         Intolerable.DATA: any(one.harm is Harm.DATA for one in violations),
         Intolerable.PAGE: any(one.check == "endless-page" for one in violations),

@@ -63,7 +63,7 @@ class ApplicationFacts(NamedTuple):
 
 
 class Circumstances(NamedTuple):
-    """What the operator cannot change. `applications`: the most important first. `lags_s`: of each name server that answers."""
+    """The fleet's faults and limits. `applications`: the most important first. `lags_s`: of each name server that answers."""
 
     clusters: Mapping[str, ClusterLimits]
     applications: Mapping[str, ApplicationFacts]
