@@ -111,7 +111,9 @@ class IncidentPager:
                 yield page
 
     def _has_outlived_its_cause(self, page: PagingAlert) -> bool:
-        """A page about an application is true as long as its clients fail, for whichever cause."""
+        """A page about an application is true as long as its clients fail, for whichever cause. A region's loss lasts until
+        its failback, because its clients are among those that fail elsewhere.
+        """
         ends = [one["until"] for one in self._row["causes"] if one["key"] == page.cause]
         present = {one.key for cause in self._causes for one in cause.conditions}
         return (
@@ -119,6 +121,7 @@ class IncidentPager:
             and seconds_of(self._status["at"]) - seconds_of(ends[-1]) >= AFTERMATH_S
             and not page.cause.startswith("application/")
             and (page.code, page.subject) not in present
+            and not (page.code == INCIDENT and _awaits_failback(self._status, page.regions[0]))
         )
 
     def _decisions(self) -> Iterator[PagingAlert]:
@@ -365,15 +368,18 @@ def _has_failed_back(status: Status, page: PagingAlert, *, hurts: bool) -> bool:
     if run is None or run["id"] == page.after_failback or run["actor"] == "automation":
         return False
     at = seconds_of(run["closed_at"])
-    away = {name for move in status.get("moves", ()) for name in move["clusters"]}
     clusters = [one for one in status["clusters"] if one["region"] == page.regions[0]]
     return (
         at > seconds_of(page.since)
         and not (hurts and all(one["serves"] for one in clusters))
-        and all(
-            one["name"] not in away and (one["serves"] or seconds_of(one["since"]) > at) for one in clusters
-        )
+        and not _awaits_failback(status, page.regions[0])
+        and all(one["serves"] or seconds_of(one["since"]) > at for one in clusters)
     )
+
+
+def _awaits_failback(status: Status, region: str) -> bool:
+    away = {name for move in status.get("moves", ()) for name in move["clusters"]}
+    return any(one["name"] in away for one in status["clusters"] if one["region"] == region)
 
 
 def _last_failback(status: Status, region: str) -> RunRow | None:
