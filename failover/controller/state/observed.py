@@ -41,6 +41,8 @@ SILENT_AFTER_S, SILENT_FOR_S = 2.0, 30.0
 """A cluster is silent if a read failed after `SILENT_AFTER_S`. Commands then skip it for `SILENT_FOR_S`."""
 ZONE_RETRY_S, ZONE_RETRIES = 5.0, 24
 """A zone that has just become unreadable is read more often, so that its page does not outlast a short failure."""
+ZONE_QUIET_S = 2.0
+"""A zone is read again this long after our last change there, so that the read does not compete with a run's changes."""
 NEVER = float("-inf")
 Name = TypeVar("Name", bound=str)
 NEEDS_A_PERSON = (LocalFault, Rejected)
@@ -340,7 +342,19 @@ class ObservedFleet:
                 await self.zone_health.test_refusal(name, names)
             await self.zone_health.ask_provider(name, names, self._changed_at.get(name, NEVER))
             pause_s = min(interval, ZONE_RETRY_S) if 0 < failures <= ZONE_RETRIES else interval
-            await self._ports.clock.sleep(pause_s * self._ports.random.uniform(0.9, 1.1))
+            await self._pause_watch(policy, name, pause_s * self._ports.random.uniform(0.9, 1.1))
+
+    async def _pause_watch(self, policy: Policy, name: ZoneName, seconds: float) -> None:
+        """Reads the zone once during the pause if we have changed it, so that status shows what clients get."""
+        clock = self._ports.clock
+        end = clock.now().mono + seconds
+        while end - clock.now().mono > ZONE_QUIET_S:
+            await clock.sleep(ZONE_QUIET_S)
+            state, changed = self.zones.get(name), self._changed_at.get(name, NEVER)
+            if state is not None and state.read_mono <= changed <= clock.now().mono - ZONE_QUIET_S:
+                await self.read_zone(policy, name)
+                break
+        await clock.sleep(max(0.0, end - clock.now().mono))
 
     async def read_zone(self, policy: Policy, name: ZoneName) -> ZoneState | None:
         """Reads a zone's record sets that the policy names or failover manages. None on failure (see `zone_errors`)."""
