@@ -85,7 +85,6 @@ CAUGHT = (
     ("no-journal", "I20", 1),
     ("no-journal", "I16", 1),
     ("closes-early", "I21", 1),
-    ("stays-halted", "I21", 105),
     ("says-done", "I21", 1),
     ("leads-for-ever", "I22", 1),
     ("sends-twice", "I30", 1),
@@ -156,10 +155,11 @@ CAUGHT_IN_STORIES = {
 }
 """Mutants that hardly any seed shows: the invariant, and the story in `corpus/` that breaks it."""
 CAUGHT_WITH_SLOW_PODS = {
-    "steers-unready": "data-plane-refused",
-    "goes-on-though-it-is-back": "cluster-killed",
+    "steers-unready": ("data-plane-refused", 30, []),
+    "goes-on-though-it-is-back": ("cluster-killed", 30, []),
+    "stays-halted": ("cluster-killed", 80, [{"at": 35, "fault": "pause", "lasts": 35}]),
 }
-"""Mutants that show when a fault ends after its confirmation, and before the replacement replicas are ready."""
+"""Mutants that show when a fault ends while its failover is unfinished: the fault, its seconds, and further events."""
 CAUGHT_IN_LOSSES = {
     "pages-for-consequences": (1, "instead of one"),
     "outlasts-the-failback": (2, "separate outages"),
@@ -217,12 +217,13 @@ def test_a_broken_controller_is_caught_in_a_story(name: str) -> None:
 @pytest.mark.parametrize("name", CAUGHT_WITH_SLOW_PODS)
 def test_a_broken_controller_is_caught_while_pods_start(name: str) -> None:
     (mutant,) = (one for one in MUTANTS if one.name == name)
-    fault = {"at": 1, "fault": CAUGHT_WITH_SLOW_PODS[name], "of": ["west-a1"], "lasts": 30}
+    kind, seconds, further = CAUGHT_WITH_SLOW_PODS[name]
+    fault = {"at": 1, "fault": kind, "of": ["west-a1"], "lasts": seconds}
     script = Script(
         story="A cluster fails briefly.",
-        does="It stays in DNS.",
+        does="Its failover ends.",
         policy={"ready-s": 40, "floor": 100, "on-shortage": "hold"},
-        timeline=[fault, {"at": 65, "expect": {}}],
+        timeline=[fault, *further, {"at": seconds + 35, "expect": {}}],
         rest=0,
         expect={"frozen": False},
     )
