@@ -85,6 +85,19 @@ def test_the_reference_loses_the_replicas_that_others_remove_and_not_those_that_
     assert lost(lambda world: world.clusters[NORTH].set_replicas(WEB, 2, "failover")) == [0, 0, 0]
 
 
+def test_the_reference_replaces_replicas_behind_a_silent_api_server_only_once_their_loss_shows() -> None:
+    def scaled_unseen(world: SimulatedWorld) -> None:
+        world.clusters[NORTH].api.put("silent")
+        world.clusters[NORTH].set_replicas(WEB, 2, "kubectl")
+
+    def probes_feel_it(world: SimulatedWorld) -> None:
+        world.behaviour = replace(world.behaviour, probes_feel_load=True)
+
+    assert lost(scaled_unseen) == [13, 13, 13]
+    assert lost(scaled_unseen, probes_feel_it) == [13, 13, 0]
+    assert lost(scaled_unseen, lambda world: world.clusters[NORTH].api.clear()) == [13, 13, 0]
+
+
 def test_in_a_full_fleet_the_reference_sheds_as_the_policy_says() -> None:
     assert lost(north_dies, shape="small-short") == [33, 20, 0]
     assert lost(north_dies, shape="small-short", application="ledger") == [33, 60, 60]

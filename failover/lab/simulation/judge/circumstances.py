@@ -44,6 +44,8 @@ class ReferenceMeter:
         self._nodes = {name: one.nodes for name, one in world.clusters.items()}
         self._read_at = self._no_promotion_at = world.mono
         self._deleted: frozenset[tuple[str, ClusterName]] = frozenset()
+        self._scalings_read = {name: len(one.scaled_by) for name, one in world.clusters.items()}
+        self._unseen: list[tuple[str, ClusterName, int]] = []
 
     def measure(self, places: ServedPlaces, demands: Mapping[str, float]) -> dict[str, float]:
         """The share of each application's requests that would fail now. Call it each second."""
@@ -56,8 +58,10 @@ class ReferenceMeter:
             self._known = key, self._read(places, demands, writer)
         if self._operator is None:
             self._operator = ReferenceOperator(self._known[1], {one: world.ttl_s(one) for one in places})
-        for loss in self._lost_replicas():
-            self._operator.lose_replicas(*loss)
+        losses = [*self._unseen, *self._lost_replicas()]
+        self._unseen = [one for one in losses if not self._shows_loss(*one[1:])]
+        for loss in losses:
+            self._operator.lose_replicas(*loss, seen=loss not in self._unseen)
         self._read_at = world.mono
         return self._operator.pass_second(self._known[1])
 
@@ -104,17 +108,24 @@ class ReferenceMeter:
         """(application, cluster, replicas left) wherever others have scaled down, or nodes were lost, in the last second."""
         for name, cluster in self._world.clusters.items():
             shrunk, self._nodes[name] = cluster.nodes < self._nodes[name], cluster.nodes
-            if not shrunk and not (cluster.scaled_by and cluster.scaled_by[-1][0] > self._read_at):
+            scalings = cluster.scaled_by[self._scalings_read[name] :]
+            self._scalings_read[name] = len(cluster.scaled_by)
+            if not shrunk and not scalings:
                 continue
             for application, ref in MAIN_WORKLOADS.items():
-                before = [one for one in cluster.history.get(ref, ()) if one[0] > self._read_at]
+                before = [one for one in cluster.history.get(ref, ()) if one[0] >= self._read_at]
                 left = truth.ready_of(self._world, name, ref)
                 if shrunk and any(ready > left for _, _, ready in before):
                     yield application, name, left
-                for at, scaled, number, manager in cluster.scaled_by:
+                for at, scaled, number, manager in scalings:
                     lowered = any(then == at and wanted > number for then, wanted, _ in before)
                     if lowered and scaled == ref and not manager.startswith(("failover", MANAGER)):
                         yield application, name, number
+
+    def _shows_loss(self, name: ClusterName, left: int) -> bool:
+        """Whether probes or the API server can tell that only `left` replicas run."""
+        world = self._world
+        return not left or world.behaviour.probes_feel_load or not world.clusters[name].api.has("silent")
 
     def _has_network(self) -> bool:
         """False while every running controller is cut off. A controller's crash does not hinder the operator."""

@@ -82,6 +82,8 @@ class CopiedApplication:
         self.needed_until = dict.fromkeys(facts.places, 0.0)
         self.keeps_spares_s = ttl_s if facts.sheds else KEEPS_SPARES_S
         self.surprised_until = 0
+        self.left_unseen: dict[str, int] = {}
+        """The replicas that are left in each cluster where the operator has not seen a loss."""
         self.answer = facts.shares
         self.published: list[AnswerShares] = []
         self.served: dict[str, ServedPlace] = {}
@@ -96,10 +98,14 @@ class ReferenceOperator:
         self._lately = deque([first], maxlen=REACTION_S + 1)
         self._facts, self._now, self._due = first, 0, {0}
 
-    def lose_replicas(self, application: str, cluster: str, left: int) -> None:
-        """Somebody else, or a lost node, leaves at most `left` replicas."""
+    def lose_replicas(self, application: str, cluster: str, left: int, *, seen: bool = True) -> None:
+        """Somebody else, or a lost node, leaves at most `left` replicas. Call it again once an unseen loss shows."""
         copy = self._copies[application]
-        if len(copy.pods[cluster]) > left:
+        left = min(left, copy.left_unseen.pop(cluster, left))
+        if not seen:
+            copy.left_unseen[cluster] = left
+            self._due.add(self._now)
+        elif len(copy.pods[cluster]) > left:
             del copy.pods[cluster][left:]
             if copy.surprised_until < self._now:
                 copy.surprised_until = self._now + REACTION_S
@@ -134,7 +140,8 @@ class ReferenceOperator:
             if aware and self._facts.zone_takes_changes:
                 self._publish(name)
             true = {cluster: one.answers for cluster, one in self._facts.applications[name].places.items()}
-            copy.served = self._served(name, true, copy.ready)
+            left = {one: min(count, copy.ready[one]) for one, count in copy.left_unseen.items()}
+            copy.served = self._served(name, true, copy.ready | left)
 
     def _believe(self, name: str) -> None:
         """Believe a failure that is reported now and was `REACTION_S` ago, and a recovery that has lasted that long."""
