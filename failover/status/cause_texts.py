@@ -6,11 +6,12 @@ from typing import NamedTuple
 from failover.model.text import capitalised, join_abbreviated, one_line, without_name
 from failover.model.values import value_type
 from failover.status.condition import Condition, Rank, Severity
-from failover.status.document import ApplicationRow, FailureRow, Status
+from failover.status.document import ApplicationRow, FailureRow, RefusalRow, Status
 from failover.status.failback_readiness import rebuilt_note
 from failover.status.kind import CausePart, PersonNeeded
 from failover.status.of_applications import STOP_REVERTS, reverted_applications, sync_after_revert
 from failover.status.of_databases import NO_WRITER
+from failover.status.of_outages import blocking_cordons
 from failover.status.times import seconds_of
 
 SUMMARY_MAX, NAMED = 200, 3
@@ -165,6 +166,9 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
     if reverted := _reverted(status, facts):
         commands = (*sync_after_revert(status, reverted), _command(request or lead) or _explain(facts))
         return CauseAdvice(STOP_REVERTS, commands[0], "not-enough-room")
+    if facts.overloaded and (cordons := blocking_cordons(status, _refusals(status, facts.overloaded))):
+        doing = f"The cordon of {cordons[0]} keeps replacement replicas from starting there."
+        return CauseAdvice(doing, f"failover uncordon {cordons[0]}", "not-enough-room")
     if facts.overloaded:
         doing = "Add capacity or shed load: moving more clients would make it worse."
         return CauseAdvice(doing, f"failover explain {facts.overloaded[0]}", "not-enough-room")
@@ -183,6 +187,10 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
             "Automation moves nothing while the cluster serves.", _explain(facts), lead.runbook
         )
     return CauseAdvice(lead.doing, _command(request or lead, lead, *facts.symptoms), lead.runbook)
+
+
+def _refusals(status: Status, applications: tuple[str, ...]) -> list[RefusalRow]:
+    return [one for one in status["refusals"] if one["application"] in applications]
 
 
 def _release_advice(status: Status, name: str) -> CauseAdvice:

@@ -257,7 +257,7 @@ def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Con
             "refused",
             severity=Severity.INFO if waits else Severity.WARN if codes <= EXPLAINED_REFUSALS else DEFAULT,
             sentence=f"Automation {what}: {'; '.join(reasons)}",
-            commands=tuple(f"failover uncordon {target}" for target in _blocking_cordons(status, others)),
+            commands=tuple(f"failover uncordon {target}" for target in blocking_cordons(status, others)),
             shown=Shown.NOTE if waits else DEFAULT,
         )
 
@@ -278,7 +278,7 @@ def _not_moved_conditions(
         yield replace(base, sentence=sentence, commands=("failover validate --live",))
     elif reasons or held:
         named = "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)
-        named += " --override cordoned" if _blocking_cordons(status, refusals) else ""
+        named += " --override cordoned" if blocking_cordons(status, refusals) else ""
         sentence = f"Automation does not move {outage.name}{': ' + '; '.join(reasons) if reasons else ''}. To move it yourself:"
         if (failure := _last_run_error(status, outage)) and not (outage.run and outage.run.get("refused_by")):
             sentence = (
@@ -313,7 +313,7 @@ def _not_moved_conditions(
         )
 
 
-def _blocking_cordons(status: Status, refusals: list[RefusalRow]) -> list[str]:
+def blocking_cordons(status: Status, refusals: list[RefusalRow]) -> list[str]:
     """Returns the cordons that block serving clusters from taking replicas that have nowhere else to go."""
     unplaced = {item["application"] for item in refusals if item["code"] == "no-target"}
     places = {

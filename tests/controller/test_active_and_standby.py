@@ -10,6 +10,7 @@ from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.ids import ClusterName, VantageName
 from failover.model.journal import RunState
 from failover.model.policy import Mode, PlacementRule, VantageEntry, Workload, Writers
+from failover.status.causes import causes_of
 from failover.status.condition import Condition
 from failover.status.conditions import conditions_of
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
@@ -164,6 +165,9 @@ def test_an_evacuation_that_a_cordon_leaves_incomplete_pages_once_beside_the_inc
         assert "run-partial" in conditions(fleet)
         assert fired(fleet, "pager") == ["incident/south", "refused"]
         assert offered(fleet)[0][0] == "failover uncordon region/north"
+        status = fleet.controller.status()
+        cause, *_ = causes_of(status, conditions_of(status, fleet.clock.now().wall.timestamp()))
+        assert ("overloaded" in cause.summary, cause.command) == (True, "failover uncordon region/north")
         fleet.revive_cluster(SOUTH)
         await fleet.until(lambda: "loss-unseen" not in conditions(fleet), seconds=60)
         assert "clients-fail" in conditions(fleet), "north has 3 of 6 replicas for all clients"
