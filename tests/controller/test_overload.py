@@ -94,10 +94,44 @@ def test_a_zone_that_cannot_be_read_for_a_while_does_not_begin_that_minute_anew(
         await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "warn", seconds=30, step=1)
         primary = fleet.zones["example-test"].primary
         primary.stopped = True
+        await fleet.until(lambda: "zone-unreadable" in told(fleet)[1], seconds=50, step=1)
+        fleet.clusters["west-1"].set_replicas(WEB, 2, "kubectl")  # whether these suffice is unknown
         await fleet.until(lambda: "clients-fail" not in told(fleet)[1], seconds=50, step=1)
         await fleet.clock.sleep(55)
         primary.stopped = False
         await fleet.until(lambda: "clients-fail" in told(fleet)[1], seconds=40, step=1)
+        assert told(fleet)[1]["clients-fail"] == "page"
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_known_overload_pages_on_time_while_the_zone_cannot_be_read() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await fleet.clock.sleep(30)
+        fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "warn", seconds=30, step=1)
+        fleet.zones["example-test"].primary.stopped = True
+        await fleet.until(lambda: told(fleet)[1]["clients-fail"] == "page", seconds=62, step=2)
+        fleet.clusters["west-1"].set_replicas(WEB, 6, "kubectl")
+        await fleet.until(lambda: "clients-fail" not in told(fleet)[1], seconds=30, step=2)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_changes_to_the_zone_do_not_begin_that_minute_anew() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await fleet.clock.sleep(30)
+        fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
+        await until_it_pages(fleet)
+        observed = fleet.controller.context.observed
+        for _ in range(120):
+            observed.zones_changed(list(observed.zones))
+            await fleet.clock.sleep(0.25)
+        await fleet.until(lambda: "clients-fail" in told(fleet)[1], seconds=30, step=1)
         assert told(fleet)[1]["clients-fail"] == "page"
         await fleet.stop()
 

@@ -392,6 +392,10 @@ class ObservedFleet:
         """Records that an attempt to change these zones has just ended, successful or not."""
         self._changed_at |= dict.fromkeys(names, self._ports.clock.now().mono)
 
+    def zone_changed_at(self, name: ZoneName) -> float:
+        """When the last attempt to change the zone ended, in monotonic seconds."""
+        return self._changed_at.get(name, NEVER)
+
     def zones_since_changes(self) -> dict[ZoneName, ZoneState]:
         """Returns the zones whose latest read began after the latest change there. An older read would not show the change."""
         changed = self._changed_at

@@ -164,13 +164,12 @@ class Services:
         )
 
     def _are_replicas_hidden(self, application: Application, now: float) -> bool:
-        """Whether a shortage could go unseen, because a zone is unreadable, or a cluster was not read lately or since a run."""
+        """Whether a shortage could go unseen, because a zone or a cluster was not read lately, or since a run changed it."""
         observed, oldest = self._from.observed, now - self._from.policy.fleet.timing.inventory_max_age_s
         if (changed := self._from.history.changed_at.get(application.name)) is not None:
             oldest = max(oldest, now - abs((self._from.now().wall - changed).total_seconds()))
-        return any(
-            one.zone in observed.zone_errors or one.zone not in observed.zones for one in application.dns
-        ) or any(
+        zones = observed.zones_since_changes()
+        return any(one.zone not in zones for one in application.dns) or any(
             (seen := observed.inventories.get(name)) is None or seen.taken_mono < oldest
             for name in application.clusters
             if not outage_of(self._from.judgement.of_cluster(name))

@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping
 from failover.controller.state.context import Context
 from failover.controller.state.stopped import stops_or_starts
 from failover.controller.status.published import published_clusters
+from failover.controller.status.shortages import KnownShortages
 from failover.controller.status.start_time import StableStartTime
 from failover.execution.runs.fold import may_have_applied
 from failover.model.codec import to_plain
@@ -38,6 +39,7 @@ class DriftRows:
     def __init__(self, context: Context) -> None:
         self._context = context
         self._found: Compared = {}
+        self._shortages = KnownShortages(context)
         self._of_departed: tuple[DriftItem, ...] = ()
         self._holds: tuple[object, float] = (None, float("-inf"))
         self._since: dict[tuple[str, str, ApplicationName], StableStartTime] = {}
@@ -120,7 +122,11 @@ class DriftRows:
             zones=tuple(zones.values()),
             changed_at=context.history.changed_at,
         )
-        self._found = find_drift(snapshot, context.policy)
+        self._found = found = find_drift(snapshot, context.policy)
+        for application in context.policy.applications:
+            desired, drift = found[application.name]
+            if (starved := self._shortages.follow(application, desired.starved)) != desired.starved:
+                found[application.name] = replace(desired, starved=starved), drift
         self._note_usual_replicas()
         self._of_departed = tuple(removed_application_drift(snapshot, context.policy))
         took_s = context.now().mono - began
