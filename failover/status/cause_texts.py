@@ -12,6 +12,7 @@ from failover.status.kind import CausePart, PersonNeeded
 from failover.status.of_applications import STOP_REVERTS, reverted_applications, sync_after_revert
 from failover.status.of_databases import NO_WRITER
 from failover.status.of_outages import blocking_cordons
+from failover.status.shortage_remedies import shortage_remedy
 from failover.status.times import seconds_of
 
 SUMMARY_MAX, NAMED = 200, 3
@@ -170,10 +171,10 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
         doing = f"The cordon of {cordons[0]} keeps replacement replicas from starting there."
         return CauseAdvice(doing, f"failover uncordon {cordons[0]}", "not-enough-room")
     if facts.overloaded:
-        doing = "Add capacity or shed load: moving more clients would make it worse."
-        return CauseAdvice(doing, f"failover explain {facts.overloaded[0]}", "not-enough-room")
+        return _overload_advice(status, facts.overloaded[0])
     if facts.everywhere and lead.runbook != "differences":
-        return _release_advice(status, name)
+        short = any(_is_scaled_too_low(one) for one in status["applications"] if one["name"] == name)
+        return _overload_advice(status, name) if short else _release_advice(status, name)
     if lead.kind.part in REQUESTS_FAIL:
         return _failure_advice(status, facts)
     if lead.code == "no-controller" and lead.commands and not status["leader"].get("pod"):
@@ -191,6 +192,21 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
 
 def _refusals(status: Status, applications: tuple[str, ...]) -> list[RefusalRow]:
     return [one for one in status["refusals"] if one["application"] in applications]
+
+
+def _is_scaled_too_low(application: ApplicationRow) -> bool:
+    """Whether a cluster has too few replicas although all of them are ready, which no bad release explains."""
+    desired = application.get("intended")
+    short = {one["cluster"] for one in desired.get("starved", ())} if desired else set()
+    return any(one["cluster"] in short and one["ready"] == one["wanted"] for one in application["clusters"])
+
+
+def _overload_advice(status: Status, name: str) -> CauseAdvice:
+    remedies = (shortage_remedy(status, one) for one in status["applications"] if one["name"] == name)
+    if remedy := next(remedies, None):
+        return CauseAdvice("", remedy.command, "not-enough-room")
+    doing = "Add capacity or shed load: moving more clients would make it worse."
+    return CauseAdvice(doing, f"failover explain {name}", "not-enough-room")
 
 
 def _release_advice(status: Status, name: str) -> CauseAdvice:

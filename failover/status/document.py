@@ -400,6 +400,8 @@ class MoveRow(TypedDict):
     had_failed: NotRequired[bool]
     maybe_in_dns: NotRequired[list[str]]
     """The applications of a steering whose records have not been read back without these clusters."""
+    shed: NotRequired[list[str]]
+    """The applications whose shed replicas wait for the capacity that the moved ones have borrowed."""
 
 
 class VantageRow(TypedDict):

@@ -17,6 +17,7 @@ from failover.status.times import seconds_of
 
 SERVING = frozenset(kind.value for kind in VerdictKind if kind.serves)
 LISTED_MAX = 2
+SKIPS_STABLE = "--override not-stable"
 
 
 @value_type
@@ -80,7 +81,9 @@ def ack_reasons(status: Status, commands: Collection[str], now: float) -> Iterat
             )
 
 
-def failback_wait_reason(status: Status, domain: str, now: float, *, may_ack: bool) -> tuple[str, list[str]]:
+def failback_wait_reason(
+    status: Status, domain: str, now: float, *, may_ack: bool, skips_stable: bool = False
+) -> tuple[str, list[str]]:
     """Returns when a failback becomes possible, or "" for now, and any commands to run first (invariant I26).
 
     If only hold-downs block the failback and the user may end them (`may_ack`), these are `failover ack` commands.
@@ -122,9 +125,8 @@ def failback_wait_reason(status: Status, domain: str, now: float, *, may_ack: bo
         for place in application["clusters"]
         if application["name"] in moved and place["cluster"] in names and place["wanted"]
     ]
-    stable = max((seconds_of(one.get("since")) for _, one in judged), default=0.0) + status.get(
-        "stable_s", 0.0
-    )
+    healthy_since = max((seconds_of(one.get("since")) for _, one in judged), default=0.0)
+    stable = now if skips_stable else healthy_since + status.get("stable_s", 0.0)
     held = [(name, until) for name, one in judged if (until := seconds_of(one.get("hold_down_until"))) > now]
     if may_ack and stable <= now:
         return "", [f"failover ack {name}" for name in dict(held)]

@@ -25,9 +25,7 @@ from failover.status.document import (
 from failover.status.of_controllers import grant_commands
 from failover.status.older_statuses import is_dropped
 from failover.status.outages import UNFINISHED_STATES, OutagePlace
-from failover.status.suspension_rows import (
-    ADDRESS_RUN_KINDS,
-)
+from failover.status.shortage_remedies import FIXED_BY_SYNC, is_changing_replicas, shortage_remedy
 from failover.status.times import seconds_of
 from failover.status.waiting import waiting_notes
 
@@ -45,9 +43,6 @@ DRIFT_SHOWN_MAX = 5
 STOP_REVERTS = "First stop the tool from resetting replica counts; `failover validate --live` says how."
 _FIRST_CLAUSE_ENDS = re.compile(r"; |(?<=steered): |(?<=be changed): |\. (?![a-z]|(?:A|AAAA|CNAME) )")
 """Finds the end of a message's first clause, ignoring the trailing dot of a DNS name."""
-
-
-FIXED_BY_SYNC = ("too-few-replicas", "misplaced-replicas", "stuck-replicas", "name-lacks")
 
 
 def drift_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:
@@ -262,9 +257,7 @@ def _outage_response_runs(status: Status) -> Iterator[str]:
 
 def replica_conditions(status: Status) -> Iterator[Condition]:
     """Replicas that are not ready, cannot start, or are too few for the clients of their cluster."""
-    running = any(
-        run["state"] == "running" and run["run_kind"] not in ADDRESS_RUN_KINDS for run in status["runs"]
-    )
+    running = is_changing_replicas(status)
     for item in status["applications"]:
         name = item["name"]
         if item["ready"] < item["wanted"] and not running:
@@ -301,21 +294,12 @@ def replica_conditions(status: Status) -> Iterator[Condition]:
 def _shortage_condition(
     status: Status, item: ApplicationRow, starved: list[StarvedRow], *, running: bool
 ) -> Condition:
-    """Returns the condition for clusters with too few replicas. Suggests `sync` or `rebalance` only if that would help."""
-    name, desired = item["name"], item.get("intended")
-    sync = f"failover sync {name}"
-    if any(one["command"] == sync and one["code"] in FIXED_BY_SYNC for one in status.get("differences", ())):
-        advice, command = "", sync
-    elif desired and desired.get("rebalancing_helps") and not running:
-        advice, command = (
-            " Scale the application up in each listed cluster, or redistribute its replicas according to the placement:",
-            f"failover rebalance --application {name}",
-        )
-    else:
-        advice, command = (
-            " In each listed cluster, find out why replicas are not ready, or free up capacity:",
-            f"failover explain {name}",
-        )
+    """Returns the condition for clusters with too few replicas."""
+    name = item["name"]
+    advice, command = shortage_remedy(status, item) or (
+        " In each listed cluster, find out why replicas are not ready, or free up capacity:",
+        f"failover explain {name}",
+    )
     uneven = Condition.of(
         "uneven",
         name,

@@ -14,6 +14,7 @@ from failover.status.outages import (
     drain_may_hurt,
     move_command,
 )
+from failover.status.shortage_remedies import shortage_remedy
 from failover.status.suspension_rows import (
     SuspensionState,
 )
@@ -61,12 +62,15 @@ def failing_client_conditions(status: Status) -> Iterator[Condition]:
         causes += "".join(f" {text}" for text in _why_not_suspended(application)[:1])
         if why := _why_no_standby_serves(status, application):
             causes += f" Clients have not moved to a standby: {why}."
+        commands = _move_commands(status, application)
+        if remedy := shortage_remedy(status, application):
+            commands.append(remedy.command)
         yield Condition.of(
             "clients-fail",
             name,
             sentence=f"Clients of {name} fail. {causes}",
             since=min(one["since"] for one in failures),
-            commands=(*_move_commands(status, application), f"failover explain {name}"),
+            commands=(*commands, f"failover explain {name}"),
             severity=DEFAULT if pages else Severity.WARN,
             rank=DEFAULT if pages or _continues_outage(application) else Rank.FAILING,
             where=f" in {clusters}" if clusters else "",

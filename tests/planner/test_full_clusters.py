@@ -95,6 +95,19 @@ def test_a_sync_frees_the_nodes_that_a_failback_needs() -> None:
     assert (step.cluster, step.after) == (EAST, 4)
 
 
+def test_status_offers_the_borrowers_sync_that_returns_shed_replicas() -> None:
+    stage = two_in_a_full_fleet()
+    stage.kinds[EAST] = VerdictKind.DOWN
+    move = stage.plan(RunKind.EVACUATION, EAST, applications=("shop",))
+    # A failover that is called off before its DNS change counts as pre-scaling.
+    stage.carry_out(replace(move, run_kind=RunKind.PREPARATION, steps=move.scales))
+    stage.kinds.clear()
+    _, drift = find_drift(stage.snapshot, stage.policy)["blog"]
+    assert [one.command for one in drift if one.code == "too-few-replicas"] == ["failover sync shop"]
+    stage.carry_out(stage.plan(RunKind.SYNC, by_person=True, applications=("shop",)))
+    assert {stage.wanted[name, ref] for name in THREE for ref in (WEB, BLOG)} == {4}
+
+
 def test_a_widened_run_uses_the_capacity_that_it_has_freed() -> None:
     stage = two_in_a_full_fleet()
     stage.kinds[EAST] = VerdictKind.DOWN

@@ -1,6 +1,7 @@
 """Takes an automatic evacuation or steering of an adaptive application back, by a failback.
 
-That happens at once while clients fail elsewhere. Otherwise it happens only after a brief outage or the application's own.
+That happens at once while clients fail elsewhere. Otherwise it happens only after a brief outage or the application's own,
+or while clients fail for lack of the replicas that were shed for it.
 It never happens where one cluster is active. `execution/guards/return_rules.py` holds the waits and limits.
 """
 
@@ -18,7 +19,7 @@ from failover.controller.decisions.addresses import fleet_as_sent
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import automation_blockers, select_applications
 from failover.execution.guards.guard_context import GuardContext
-from failover.execution.guards.return_rules import clients_fail_elsewhere, return_refusals
+from failover.execution.guards.return_rules import clients_fail_elsewhere, clients_fail_in, return_refusals
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.displaced import moves_whole_clusters
 from failover.execution.runs.fold import AUTOMATION
@@ -121,7 +122,13 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
         if has_one_active_cluster(self.context, application):
             return None
         needed = clients_fail_elsewhere(application, own[0], situation)
-        if needed or _was_passing_fault(application, own, runs, situation):
+        if needed or (
+            _is_simple_to_undo(application, runs, situation)
+            and (
+                _was_passing_fault(application, own, runs, situation)
+                or starves_others(self.context, application.name)
+            )
+        ):
             return DueReturn(application=application.name, sources=sources, at_once=needed)
         return None
 
@@ -180,16 +187,27 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
         )
 
 
-def _was_passing_fault(
-    application: Application, clusters: Iterable[ClusterName], runs: Sequence[Run], situation: GuardContext
-) -> bool:
-    """Whether the moves answered a brief outage or the application's own, and left its databases where they were."""
+def starves_others(context: Context, borrower: ApplicationName) -> bool:
+    """Whether clients fail where replicas were shed for this application. A busy owner could not take them back."""
+    return any(
+        clients_fail_in(row.owner, row.cluster, context.guard_context())
+        for row in context.history.borrowed.get(borrower, ())
+        if all(name != row.owner for name, _ in context.busy())
+    )
+
+
+def _is_simple_to_undo(application: Application, runs: Sequence[Run], situation: GuardContext) -> bool:
+    """Whether the moves left the application's databases where they were, and answered no intermittent fault."""
     states = (situation.databases.get(one.database) for one in application.databases)
     if any(state is None or state.record.homes for state in states):
         return False
+    return not any(run.plan.intermittent for run in runs)
+
+
+def _was_passing_fault(
+    application: Application, clusters: Iterable[ClusterName], runs: Sequence[Run], situation: GuardContext
+) -> bool:
+    """Whether the moves answered a brief outage or the application's own."""
     values = (situation.service_of(application.name, name, None) for name in clusters)
     back = situation.now.wall_of(max(one.passing_since_mono or situation.now.mono for one in values))
-    return all(
-        not run.plan.intermittent and (not moves_whole_clusters(run.plan) or back - run.opened_at <= BRIEF)
-        for run in runs
-    )
+    return all(not moves_whole_clusters(run.plan) or back - run.opened_at <= BRIEF for run in runs)

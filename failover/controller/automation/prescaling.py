@@ -8,6 +8,7 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from failover.controller.automation.attempts import NEVER_AGAIN, Attempts
+from failover.controller.automation.early_return import starves_others
 from failover.controller.automation.failing_places import FailingPlaces, ReplicaCall
 from failover.controller.automation.jobs import AutomationJob, Proposal
 from failover.controller.automation.outages import domain_of
@@ -41,6 +42,8 @@ from failover.planner.steps.builder import WAIT_MARGIN_S
 RETRY_S = 5.0
 """The delay before retrying a refused pre-scaling, or a postponed removal of its replicas."""
 CATCH_UP_S = 2.0
+BORROWED_KEPT_S = 60.0
+"""Unneeded replicas stay at most this long while clients fail for lack of the replicas that were shed for them."""
 NOT_PRESCALED = refuse("mode", "the application is not pre-scaled")
 REPLAN_PAUSES, TOP_UP_PAUSES = (1.0, 30.0), (30.0, 900.0)
 """While an application calls for replicas, it is planned again, because capacity or demand may have grown."""
@@ -286,16 +289,21 @@ class PreScalingCleanup(AutomationJob[UnneededReplicas]):
             return any(needless_prescaling_refusals(plan, self.context.guard_context()))
         return not all(_calls_for_replicas(self.context.judgement.of_cluster(one)) for one in plan.sources)
 
+    def _kept_for_s(self, application: ApplicationName) -> float:
+        return min(self.kept_s, BORROWED_KEPT_S) if starves_others(self.context, application) else self.kept_s
+
     def _still_needing(self, now: float) -> set[ApplicationName]:
-        """The applications that needed their replicas lately. After a restore, resolvers keep the old answer for its TTL."""
+        """The applications that needed their replicas lately. After a return, resolvers keep the old answer for its TTL."""
         restored = {one.application for one in self.context.history.suspensions.values()}
         ttls = {
             one.name: max((name.ttl for name in one.dns), default=0) + WAIT_MARGIN_S
             for one in self.context.policy.applications
-            if one.name in restored
+            if one.name in restored or one.name in self.context.history.relieved_at
         }
         return {
-            name for name, at in self._needed_at.items() if now - at < max(self.kept_s, ttls.get(name, 0))
+            name
+            for name, at in self._needed_at.items()
+            if now - at < max(self._kept_for_s(name), ttls.get(name, 0))
         }
 
     def due(self) -> UnneededReplicas | None:
@@ -311,10 +319,11 @@ class PreScalingCleanup(AutomationJob[UnneededReplicas]):
         waiting = {
             name
             for run in standing.values()
-            if any(
-                now - self._failing_at.get(name, now) < self.kept_s for name in self._sources_in_policy(run)
-            )
             for name in run.applications
+            if any(
+                now - self._failing_at.get(one, now) < self._kept_for_s(name)
+                for one in self._sources_in_policy(run)
+            )
         }
         waiting = waiting.union(
             *(kept_running(context, run) for run in standing.values() if run.plan.starts_standby)

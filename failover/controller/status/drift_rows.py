@@ -217,6 +217,9 @@ def move_rows(
         for name in item.moved
     }
     for move in found.values():
+        borrowed = (rows for name, rows in context.history.borrowed.items() if name in move["applications"])
+        if owners := {row.owner for rows in borrowed for row in rows}:
+            move["shed"] = sorted(owners)
         kept = {
             name
             for (cluster, name), run in last.items()

@@ -7,7 +7,7 @@ from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.ongoing_outages import runs_awaiting_failback
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.displaced import DISPLACING_RUN_KINDS, RunSummary
-from failover.model.ids import ClusterName
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
@@ -83,10 +83,15 @@ def _person_took_part(move: RunSummary, own: list[RunSummary]) -> bool:
 
 
 def clients_fail_elsewhere(application: Application, cluster: ClusterName, situation: GuardContext) -> bool:
-    values = (
-        situation.service_of(application.name, one, None) for one in application.clusters if one != cluster
-    )
     return any(
-        one.has_clients and one.state is ServiceState.FAILING and one.cause is not FailureCause.OLD_ANSWERS
-        for one in values
+        clients_fail_in(application.name, one, situation) for one in application.clusters if one != cluster
+    )
+
+
+def clients_fail_in(application: ApplicationName, cluster: ClusterName, situation: GuardContext) -> bool:
+    value = situation.service_of(application, cluster, None)
+    return (
+        value.has_clients
+        and value.state is ServiceState.FAILING
+        and value.cause is not FailureCause.OLD_ANSWERS
     )

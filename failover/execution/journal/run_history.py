@@ -37,7 +37,8 @@ from failover.model.baseline_records import BaselineRecordMap
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, ZoneName
 from failover.model.inventory import ClusterInventory
 from failover.model.journal import BaselinesRecovered, Run
-from failover.model.policy import Policy
+from failover.model.plan import Shed
+from failover.model.policy import Policy, WorkloadRef
 from failover.model.records import RecordSet
 from failover.model.snapshot import Displacement
 from failover.model.suspensions import AddressReason, Suspensions
@@ -134,6 +135,23 @@ class RunHistory:
     @cached_property
     def displacements(self) -> tuple[Displacement, ...]:
         return displacements(self.runs)
+
+    @cached_property
+    def borrowed(self) -> dict[ApplicationName, list[Shed]]:
+        """By application: the shed replicas of others whose capacity its replacement replicas still use."""
+
+        def added(workload: WorkloadRef, cluster: ClusterName) -> int:
+            record = self.moves.records.get(workload, {}).get(cluster)
+            return record.set_to - record.resting.replicas if record else 0
+
+        found: dict[ApplicationName, list[Shed]] = {}
+        for part in (
+            one for run in self.runs if run.plan.run_kind.answers_loss for one in run.plan.applications
+        ):
+            for row in part.sheds:
+                if added(row.workload, row.cluster) < 0 < added(row.made_room_for, row.cluster):
+                    found.setdefault(part.application, []).append(row)
+        return found
 
     @cached_property
     def written(self) -> tuple[RecordSet, ...]:
