@@ -18,7 +18,7 @@ from failover.model.changes import ScaleChange
 from failover.model.ids import ClusterName
 from failover.model.journal import IntentRecorded, RunOpened
 from failover.model.plan import ApplicationPlan, RunKind, clusters_relied_on
-from failover.model.policy import WorkloadRef
+from failover.model.policy import OnShortage, WorkloadRef
 from failover.model.resources import CPU
 from failover.model.steps import Phase, ScaleStep
 
@@ -162,11 +162,24 @@ class NoEmptyPlan(Oracle):
         # Each other part loses its one replica in a source, and needs one in the standby cluster.
         others = len(self.world.parts[1:]) * (len(run.plan.sources) + 1) if ref == WEB else 0
         self.must(
-            least <= part.lost <= most + books + others,
+            least <= part.lost <= most + books + others + self._lost_elsewhere(run, part),
             at,
             f"the plan of run {run.id} miscounts the lost replicas of {part.application}: it "
             f"counts {part.lost}, but workload {ref} has {least} to {most} desired replicas in "
             f"the affected clusters {list(run.plan.sources)}",
+        )
+
+    def _lost_elsewhere(self, run: TrackedRun, part: ApplicationPlan) -> int:
+        """The replicas in other dead clusters. With `onShortage: hold`, a failover needs their replacements to reach the floor."""
+        world = self.world
+        application = next(one for one in world.full_policy.applications if one.name == part.application)
+        if application.on_shortage is not OnShortage.HOLD or not run.plan.run_kind.answers_loss:
+            return 0
+        return sum(
+            world.wanted(name, workload.ref)
+            for name in world.clusters
+            if name not in run.plan.sources and world.was_down_within(name, "", DECISION_DELAY_S)
+            for workload in application.workloads
         )
 
     def _moved_before(self, run: TrackedRun, part: ApplicationPlan) -> bool:
