@@ -12,7 +12,7 @@ from failover.model.policy import Mode, OnShortage, PlacementRule
 from failover.model.verdict import VerdictKind
 from failover.planner.desired.drift import find_drift
 from failover.planner.planning import plan
-from tests.planner.fleet import EAST, NORTH, THREE, WEST, placed
+from tests.planner.fleet import EAST, NORTH, THREE, WEST, World, application, placed, ref, state, workload
 from tests.planner.whole.stage import App, Part, Stage
 
 FIVE = (*THREE, ClusterName("south"), ClusterName("center"))
@@ -126,6 +126,16 @@ def test_undoing_an_edit_brings_back_the_count_that_a_person_has_set(when: str) 
     stage.fail_back(WEST)
     edited(stage, rules=placed(*THREE)).fail_back(EAST)
     assert (running(stage), differences(stage)) == ({EAST: 4, NORTH: 10, WEST: 4}, [])
+
+
+def test_an_edit_gives_no_share_to_a_cluster_whose_deleted_workload_is_not_in_the_total() -> None:
+    world = World(applications=[application(on_shortage=OnShortage.PARTIAL)])
+    world.hold("north", replace(state(ref(), 0), exists=False))
+    world.finished(world.lose("west")).judge("west", VerdictKind.HEALTHY)
+    web = workload("web", (PlacementRule(cluster=NORTH, weight=2), *placed(EAST, WEST)))
+    world.applications = [application(on_shortage=OnShortage.PARTIAL, workloads=(web,))]
+    made = plan(world.snapshot, world.policy, Stage([]).request(RunKind.FAILBACK, WEST, by_person=True))
+    assert {row.cluster: row.replicas for row in made.resting} == {EAST: 6, NORTH: 0, WEST: 6}
 
 
 def test_undoing_an_edit_does_not_undo_a_deploy() -> None:

@@ -14,7 +14,7 @@ from msgspec import structs
 from failover.model.baseline_records import OUTSIDE, UNDIVIDED
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
-from failover.model.policy import Application, Strategy, Workload, WorkloadRef
+from failover.model.policy import Application, PlacementRule, Strategy, Workload, WorkloadRef
 from failover.model.replica_owner import is_set_by_failover
 from failover.model.resources import replicas_that_fit, total
 from failover.model.values import replace, value_type
@@ -336,11 +336,28 @@ def _divide_workload(
         if rule.cluster not in pinned and (not only or rule.cluster in only)
     )
     rest, shares = max(0, total - sum(pinned.values())), dict.fromkeys(item.clusters, 0)
+    rules = _without_deleted(fleet, workload, rules, rest)
     shares |= divide_replicas(rest, replace(workload, placement=rules), item.resting, least) if rules else {}
     # What the placement has no place for stays with a cluster that has left it, so that the total is not forgotten.
     for name in sorted(item.clusters.keys() - placed):
         shares[name] = min(item.at(name).resting, max(0, rest - sum(shares.values())))
     return replace(item.with_baseline(shares | pinned), derived=True)
+
+
+def _without_deleted(
+    fleet: FleetView, workload: Workload, rules: tuple[PlacementRule, ...], total: int
+) -> tuple[PlacementRule, ...]:
+    """Leaves out the clusters that have lacked the workload since the first record, if the others may run the total.
+
+    Their replicas are no part of that total, and come back with the workload.
+    """
+    deleted = {
+        name
+        for name, one in fleet.moves.records.get(workload.ref, {}).items()
+        if one.resting.missing and workload.released is None and fleet.state(name, workload.ref) is None
+    }
+    others = tuple(rule for rule in rules if rule.cluster not in deleted)
+    return others if deleted and sum(fill_by_weight(total, others, {}).values()) == total else rules
 
 
 def within_capacity(fleet: FleetView, workload: Workload, before: Baseline, after: Baseline) -> Baseline:
