@@ -9,7 +9,7 @@ from itertools import starmap
 
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.objects import ObjectSyncStatus
-from failover.model.plan import ApplicationPlan, Plan, RunKind
+from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy
 from failover.model.reasons import SOURCE_UNREACHABLE, Refusal, if_rebuilt
@@ -240,13 +240,13 @@ def _place_for_clients(
     for revise in (with_client_minimums, partial(with_misplaced_replicas, targets=targets)):
         again = {
             name: some
-            if parts[name].plan.unplaced
+            if parts[name].without_room
             else tuple(revise(fleet, case, parts[name]) for case in some)
             for name, some in asked.items()
         }
         if again != asked:
             second = place(again)
-            pairs = [(one.plan, parts[name].plan) for name, one in second[1].items()]
+            pairs = [(one, parts[name]) for name, one in second[1].items()]
             if not fleet.unplanned or (
                 any(starmap(_differs, pairs)) and not any(starmap(_costs_more, pairs))
             ):
@@ -254,14 +254,18 @@ def _place_for_clients(
     return placed, parts
 
 
-def _differs(second: ApplicationPlan, first: ApplicationPlan) -> bool:
-    return [row.after for row in second.placements] != [row.after for row in first.placements]
+def _differs(second: ApplicationSteps, first: ApplicationSteps) -> bool:
+    return [row.after for row in second.plan.placements] != [row.after for row in first.plan.placements]
 
 
-def _costs_more(second: ApplicationPlan, first: ApplicationPlan) -> bool:
+def _costs_more(second: ApplicationSteps, first: ApplicationSteps) -> bool:
     """Whether more replicas wait for new nodes, find no place, or are shed. After a loss, that outweighs a better division."""
-    shed_first, shed = (sum(row.before - row.after for row in one.sheds) for one in (first, second))
-    return second.on_new_nodes > first.on_new_nodes or second.unplaced > first.unplaced or shed > shed_first
+    shed_first, shed = (sum(row.before - row.after for row in one.plan.sheds) for one in (first, second))
+    return (
+        second.plan.on_new_nodes > first.plan.on_new_nodes
+        or second.without_room > first.without_room
+        or shed > shed_first
+    )
 
 
 def _plan_return_parts(fleet: FleetView, applications: Iterable[Application]) -> list[ApplicationSteps]:

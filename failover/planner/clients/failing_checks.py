@@ -131,9 +131,9 @@ def _missing_replicas(fleet: FleetView, part: ApplicationSteps) -> int:
     """The unplaced replicas. They justify a return to a drained, failing cluster only if the others would be overloaded."""
     plan = part.plan
     if not failing_while_away(fleet, fleet.policy.application(plan.application)):
-        return plan.unplaced
+        return part.without_room
     overloaded = part.starved or plan.capacity_after < MIN_READY_SHARE * plan.demand
-    return max(1, plan.unplaced) if overloaded else 0
+    return max(1, part.without_room) if overloaded else 0
 
 
 def _with_last_resort_notes(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:

@@ -98,16 +98,18 @@ def plan_relocation(
         sheds=() if left_out else sheds,
         records=() if left_out else tuple(change for _, change in traffic.changes),
         record_zones=() if left_out else tuple(zone for zone, _ in traffic.changes),
-        lost=sum(move.loss.replicas + move.stood_in for move in moving),
+        lost=sum(move.loss.replicas + move.stood_in + move.spares_shed for move in moving),
         replaced=sum(move.replaced + move.stood_in for move in moving),
-        unplaced=sum(move.unplaced for move in moving),
+        unplaced=sum(move.unplaced + move.spares_shed for move in moving),
         demand=sum(move.loss.demand for move in moving),
         capacity_after=sum(move.capacity for move in moving),
         held_back=() if left_out else held_back,
         capacity_lost=sum(move.capacity_lost for move in moving),
         on_new_nodes=0 if left_out else sum(sum(one.values()) for one in new_nodes),
     )
-    return ApplicationSteps(plan=part, steps=steps, starved=starved)
+    return ApplicationSteps(
+        plan=part, steps=steps, starved=starved, spares_shed=sum(move.spares_shed for move in moving)
+    )
 
 
 def _with_floor_for_moves(

@@ -7,7 +7,6 @@ floor is the percentage of the needed replicas that must be ready.
 """
 
 import re
-from collections.abc import Collection
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
@@ -66,6 +65,8 @@ class Move:
     bound: bool = False
     stood_in: int = 0
     """Lost replicas beyond `loss` that spare replicas already replace, in clusters that are not scaled up."""
+    spares_shed: int = 0
+    """Lost replicas beyond `loss` whose spare replacements this plan stops for another application."""
     capacity_lost: int = 0
     """Copied from `PlacementRequest.capacity_lost`."""
     served: Service | None = None
@@ -136,7 +137,7 @@ def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, ta
         capacity_lost=case.capacity_lost,
     )
     uses_spares = fleet.spares and not case.single and fleet.request.run_kind is not RunKind.PREPARATION
-    return _with_spares(fleet, case, move, given_up) if uses_spares else move
+    return _with_spares(fleet, case, move, placed) if uses_spares else move
 
 
 def _without_stuck(rows: tuple[Placement, ...], released: tuple[StuckRelease, ...]) -> tuple[Placement, ...]:
@@ -152,23 +153,34 @@ def _without_stuck(rows: tuple[Placement, ...], released: tuple[StuckRelease, ..
     )
 
 
-def _with_spares(
-    fleet: FleetView, case: PlacementRequest, move: Move, given_up: Collection[ClusterName]
-) -> Move:
+def _restarted_elsewhere(case: PlacementRequest, placed: JointPlacement) -> int:
+    """The workload's shed replicas that fit in another cluster."""
+    return sum(
+        total - victim.candidates[cluster][1].wanted
+        for found in placed.placed_elsewhere.values()
+        for victim, cluster, total in found
+        if victim.key == case.key
+    )
+
+
+def _with_spares(fleet: FleetView, case: PlacementRequest, move: Move, placed: JointPlacement) -> Move:
     """Returns the move with existing spare replicas counted among its additions, because they replace those of the source
     clusters.
 
-    The spare replicas may not be ready yet. `given_up` lists the clusters in which the workload is scaled down for others.
+    The spare replicas may not be ready yet. Those that the plan sheds replace nothing, unless it starts them elsewhere.
     """
     ref, lost = case.workload.ref, _replicas_in_sources(fleet, case)
     more, credited = {one.cluster: one for one in move.additions}, dict(move.credited)
     rest, taken, stood_in = lost - case.loss.replicas, dict[ClusterName, int](), 0
+    given_up, shed = _shed_by_cluster(case, placed), 0
     for cluster in sorted(rule.cluster for rule in case.workload.placement):
         spare, state = fleet.spares.get((cluster, ref)), fleet.state(cluster, ref)
-        if spare is None or state is None or cluster in given_up or not fleet.carries(cluster):
+        if spare is None or state is None or not fleet.carries(cluster):
             continue
-        if cluster in case.stuck:
-            stood_in += max(0, spare.replicas - replicas_in(case.stuck[cluster]))
+        if cluster in case.stuck or cluster in given_up:
+            running = max(0, spare.replicas - replicas_in(case.stuck.get(cluster, ())))
+            stopped = min(running, given_up.get(cluster, 0))
+            stood_in, shed = stood_in + running - stopped, shed + stopped
         elif (number := min(spare.replicas, max(rest, case.least - spare.before if lost else 0))) > 0:
             rest, taken[cluster], before = rest - number, number, state.wanted - number
             after = more[cluster].after if cluster in more else state.wanted
@@ -176,11 +188,13 @@ def _with_spares(
             more[cluster] = Addition(cluster=cluster, state=without, before=before, after=after)
             if fleet.credited(cluster) and not fleet.application_broken(case.application, cluster):
                 credited[cluster] = more[cluster].ready + more[cluster].added
-    total = sum(taken.values())
+    total, restarted = sum(taken.values()), min(shed, _restarted_elsewhere(case, placed))
+    stood_in, shed = stood_in + restarted, shed - restarted
     return replace(
         move,
         loss=replace(move.loss, replicas=move.loss.replicas + total, kept=max(0, move.loss.kept - total)),
         stood_in=max(0, min(stood_in, rest)),
+        spares_shed=max(0, min(shed, rest - stood_in)),
         capacity_lost=max(0, move.capacity_lost - total),
         additions=tuple(more[cluster] for cluster in sorted(more)),
         credited=tuple(sorted(credited.items())),

@@ -48,6 +48,13 @@ class ApplicationSteps:
     steps: tuple[Step, ...] = ()
     starved: Mapping[WorkloadRef, Mapping[ClusterName, int]] = field(default_factory=dict)
     """Clusters that the plan leaves too few replicas for their clients, each with the least that it needs."""
+    spares_shed: int = 0
+    """The part of `plan.unplaced` that had spare replacements until another application's plan shed them."""
+
+    @property
+    def without_room(self) -> int:
+        """The replicas for which this plan found no place."""
+        return self.plan.unplaced - self.spares_shed
 
 
 @value_type
