@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Workload, WorkloadRef
+from failover.model.replica_owner import is_set_by_failover
 from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import (
@@ -160,10 +161,35 @@ def close_or_keep(fleet: FleetView, group: Group, opening: Opening, after: Repli
         now = {ref: wanted(fleet, cluster, ref) for ref in group.least}
         if cluster not in staying and not any(after.get((cluster, ref), now[ref]) for ref in divided):
             after.update({(cluster, ref): 0 for ref in group.each if now[ref]})
+            for workload in (one for one in group.workloads if one.ref in divided):
+                _drop_extra_replica(fleet, group, cluster, workload, after)
             continue
         for ref in divided:
             if now[ref] and group.least[ref]:
                 keep_one(fleet, cluster, ref, after)
+
+
+def _drop_extra_replica(
+    fleet: FleetView, group: Group, cluster: ClusterName, workload: Workload, after: Replicas
+) -> None:
+    """Stops, instead of moving, a replica that failover added beyond the usual total only to complete the group there."""
+    name, ref = group.application.name, workload.ref
+    usual, state = fleet.snapshot.usual.get((name, ref)), fleet.state(cluster, ref)
+    if not usual or cluster in usual or state is None or (state.managers and not is_set_by_failover(state)):
+        return
+    rows = fleet.replicas(name, workload)
+    total = sum(one.resting for one in rows.values())
+    needed = max(sum(usual.values()), (workload.released and workload.released.replicas) or 0)
+    if state.wanted != 1 or cluster not in rows or rows[cluster].added or total <= needed:
+        return
+    gains = {
+        rule.cluster: after.get((rule.cluster, ref), 0)
+        - max(wanted(fleet, rule.cluster, ref), usual.get(rule.cluster, 1), rule.min_replicas)
+        for rule in workload.placement
+    }
+    taker = max(gains, key=lambda one: (gains[one], one))
+    if gains[taker] > 0:
+        after[taker, ref] -= 1
 
 
 def keep_one(fleet: FleetView, cluster: ClusterName, ref: WorkloadRef, after: Replicas) -> None:

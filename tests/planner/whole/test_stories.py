@@ -3,6 +3,8 @@
 import re
 from dataclasses import replace
 
+import pytest
+
 from failover.model.ids import ClusterName, DomainKind
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Mode, OnShortage, PlacementRule, Spread, TrafficOrder
@@ -390,6 +392,35 @@ def test_replicas_that_wait_for_new_nodes_have_used_that_room() -> None:
     )
     made = plan(replace(snapshot, inventories=waiting), stage.policy, stage.request(RunKind.EVACUATION, EAST))
     assert (made.applications[0].replaced, made.applications[0].unplaced) == (1, 2)
+
+
+@pytest.mark.parametrize(
+    ("cart", "total"), [("completes the standby", 2), ("is usual", 3), ("is a person's", 3)]
+)
+def test_a_rebalancing_stops_only_the_replica_that_completed_a_standby(cart: str, total: int) -> None:
+    stage = (
+        shop(WEB, Part("cart", 2), rules=WEST_STANDS_BY).start().set(WEST, 2, int(cart == "is a person's"))
+    )
+    stage.sync()
+    assert stage.table()[WEST] == (2, 1)
+    usual = {
+        ("shop", stage.apps[0].ref(CART)): dict.fromkeys(THREE if cart == "is usual" else (EAST, NORTH), 1)
+    }
+    request = stage.request(RunKind.REBALANCE, by_person=True)
+    stage.carry_out(plan(replace(stage.snapshot, usual=usual), stage.policy, request))
+    assert WEST not in stage.table()
+    assert [sum(counts) for counts in zip(*stage.table().values(), strict=True)] == [8, total]
+    assert stage.sync().is_empty
+
+
+def test_prepared_replicas_that_are_shed_count_as_lost_and_unplaced() -> None:
+    first = App((WEB,), more={"tier": 1, "mode": Mode.AUTO, "on_shortage": OnShortage.SHED})
+    second = App((WEB,), name="batch", more={"tier": 9, "mode": Mode.AUTO})
+    stage = Stage([first, second], room=dict.fromkeys(THREE, 5)).start()
+    stage.carry_out(stage.plan(RunKind.PREPARATION, EAST, applications=("batch",)))
+    assert stage.table("batch") == {EAST: (2,), NORTH: (3,), WEST: (3,)}
+    found = {one.application: (one.lost, one.replaced, one.unplaced) for one in stage.lose(EAST).applications}
+    assert found == {"shop": (2, 2, 0), "batch": (2, 0, 2)}
 
 
 def test_a_rebalancing_waits_until_prepared_replicas_are_gone() -> None:
