@@ -62,7 +62,7 @@ class Second(NamedTuple):
     * `word`: the first word of `failover status`; None if there is no leader.
     * `pages`: the conditions of severity `page` that a running controller exports to Prometheus, as `code/subject`.
     * `received`: the pages that are open at a notifier's receiver.
-    * `broken`: whether a cluster is down or returns errors, or the database does not have exactly one writer.
+    * `broken`: whether a cluster is down, returns errors or has lost a workload, or the database does not have exactly one writer.
     * `writers`: the database members that accept writes.
     * `reference`: by application, the share that would fail under the reference operator; None if it was not measured.
     * `leader_known`: whether a running controller believes that there is a leader, as a standby does for seconds after a crash.

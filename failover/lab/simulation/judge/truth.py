@@ -112,6 +112,15 @@ def is_up(world: TrueState, name: ClusterName, application: str) -> bool:
     )
 
 
+def awaits_redeploy(world: TrueState) -> bool:
+    """Whether a workload that a fault has deleted is still missing, or has none of its replicas ready yet."""
+    return any(
+        (workload := world.clusters[ClusterName(name)].workloads.get(ref)) is None
+        or (workload.wanted and not ready_of(world, ClusterName(name), ref))
+        for name, ref in world.deleted
+    )
+
+
 def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str, ServedPlace]:
     """For each cluster: whether the application answers there, its capacity, and whether it reaches a database writer."""
     ref, found = MAIN_WORKLOADS[application], dict[str, ServedPlace]()

@@ -137,6 +137,7 @@ class Witness:
         if world.database is not None and world.database.strays:  # a person has promoted a copy by hand
             self._record_accepted_risk(loss=True, second_writer=True)
         unwell = any(one.answers < 1 for endpoints in self._endpoints.values() for one in endpoints.values())
+        unwell |= truth.awaits_redeploy(world)
         running = [
             one.controller
             for one in world.processes
