@@ -23,7 +23,7 @@ def describe_verdict(
     if kind.no_longer_serves:
         return _describe_outage(subject, kind, data, proof, now_mono)
     if kind is VerdictKind.PATH_PROBLEM:
-        return _describe_split_vote(subject, data.view)
+        return _describe_split_vote(subject, data.view, lossy=bool(data.missed_percent))
     if kind is VerdictKind.UNKNOWN:
         return _describe_unknown(subject, data.view)
     if kind is VerdictKind.CONTROL_PLANE_DOWN:
@@ -87,11 +87,12 @@ def _describe_confirmation(proof: Confirmation) -> str:
     return f"will be confirmed in {left}{extra}"
 
 
-def _describe_split_vote(subject: Subject, data: SignalView) -> str:
+def _describe_split_vote(subject: Subject, data: SignalView, *, lossy: bool) -> str:
+    cause = "several vantages lose some of their probes" if lossy else "this is a network path problem"
     ups = ", ".join(vote.vantage for vote in data.votes if vote.vote is Vote.UP)
     return (
         f"{_format_vote_count(data, Vote.DOWN)} get no good answer from {subject} ({_outcomes(data)}), but {ups} can "
-        "reach it: this is a network path problem, which starts no evacuation"
+        f"reach it: {cause}, which starts no evacuation"
     )
 
 

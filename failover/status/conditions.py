@@ -105,8 +105,10 @@ def _downgrade_redundant(status: Status, merged: Mapping[tuple[str, str], Condit
             yield replace(one, severity=Severity.WARN, commands=())
         elif one.code == "clients-fail" and waits_for_resolvers(status, one.subject):
             yield replace(one, severity=Severity.WARN, rank=Rank.FAILING)
-        elif (one.code == "frozen" and _is_all_clear(status)) or (
-            one.code == "zone-unreadable" and of_controllers.standby_can_change_dns(status)
+        elif (
+            (one.code == "frozen" and _is_all_clear(status))
+            or (one.code == "zone-unreadable" and of_controllers.standby_can_change_dns(status))
+            or (one.code == "path-problem" and of_fleet.is_split_by_errors(status, one.subject))
         ):
             yield replace(one, severity=Severity.WARN)
         else:

@@ -12,7 +12,7 @@ from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import AlertRow, ClusterRow, Status
 from failover.status.outages import OutagePlace, failed_before_takeover, move_command, reachable
 from failover.status.slow_clusters import badly_served
-from failover.status.suspension_texts import suspended_clusters
+from failover.status.suspension_texts import is_suspended, suspended_clusters
 from failover.status.table import TABLE, kind_of
 from failover.status.times import ago, inspected_at, is_current, seconds_of
 
@@ -75,6 +75,25 @@ def verdict_conditions(status: Status) -> Iterator[Condition]:
                     sentence=one["sentence"],
                     place=f"{application['name']} in {one['cluster']}",
                 )
+
+
+def is_split_by_errors(status: Status, subject: str) -> bool:
+    """Whether the vantages disagree by chance: a quorum loses some probes, and one has lost several in a row.
+
+    That needs no page of its own if the clients have left, or if `clients-fail` counts their minute.
+    """
+    if not any((one["code"], one["subject"]) == ("degraded", subject) for one in status["alerts"]):
+        return False
+    name, _, cluster = subject.rpartition("@")
+    places = (
+        place
+        for one in status["applications"]
+        for place in one["clusters"]
+        if name in ("", one["name"]) and place["cluster"] == cluster
+    )
+    return cluster in suspended_clusters(status) or any(
+        ("failure" in one and one.get("published")) or (name and is_suspended(one)) for one in places
+    )
 
 
 def no_verdict_conditions(status: Status) -> Iterator[Condition]:

@@ -19,6 +19,7 @@ from tests.controller.test_missed_schedules import at_work, change, results, sto
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 from tests.controller.test_standby_takeover import a_standby, dies
 from tests.paging.test_replicas import SHOP, a_fleet_with_a_writer
+from tests.status.test_causes import fail, served
 from tests.support.policies import SLOW_PROBES
 
 Row = dict[str, Any]
@@ -275,3 +276,14 @@ def test_a_name_server_stops_paging_once_its_zone_has_no_name_of_ours() -> None:
         await fleet.stop()
 
     run_virtual(story())
+
+
+@pytest.mark.parametrize(("lossy", "measured"), [(True, True), (True, False), (False, True)])
+def test_votes_that_partial_errors_split_leave_the_page_to_the_clients_minute(
+    lossy: bool, measured: bool
+) -> None:
+    status = fail(served(), "shop", "west-1") if measured else served()
+    status["clusters"][2]["verdict"] = "PATH_PROBLEM"
+    alert = {"code": "path-problem", "subject": "west-1", "sentence": "they disagree", "page": True}
+    status["alerts"] = [alert, *[alert | {"code": "degraded", "page": False}] * lossy]
+    assert pages(status) - {"clients-fail"} == (set() if lossy and measured else {"path-problem"})
