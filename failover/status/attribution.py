@@ -8,8 +8,10 @@ from collections.abc import Collection, Iterable, Sequence
 
 from failover.model.checks import FailureCause, ServiceState
 from failover.model.fitness import CLUSTER
+from failover.model.observation import Outcome, Signal
+from failover.model.verdict import Vote
 from failover.status.condition import Condition, Rank, Severity
-from failover.status.document import ApplicationRow, Status
+from failover.status.document import ApplicationRow, ClusterRow, Status
 from failover.status.kind import CausePart, PersonNeeded
 from failover.status.of_controllers import name_of
 from failover.status.scopes import Scope
@@ -300,6 +302,8 @@ class FaultAttribution:
         remaining = self._remaining[application["name"]] if lost else set()
         if not remaining or not remaining <= unwell.union(self.failing.get(application["name"], ())):
             return ""
+        if any(_has_bad_certificate(self._clusters[name]) for name in remaining):
+            return ""
         desired = application.get("intended")
         short = application["ready"] < application["wanted"] or bool(desired and desired.get("starved"))
         slow = any(one["failure"]["cause"] in OVERLOAD_CAUSES for one in places if "failure" in one)
@@ -335,6 +339,16 @@ class FaultAttribution:
             for name, count in failing.items()
             if count > hosted[name] / 2 and (count > 1 or name in silent)
         }
+
+
+def _has_bad_certificate(cluster: ClusterRow) -> bool:
+    """Whether the cluster is down for TLS errors alone, which more replicas would not end."""
+    votes = (
+        vote for one in cluster["signals"] if one["signal"] == Signal.DATA_PLANE for vote in one["votes"]
+    )
+    return not cluster["serves"] and {one["outcome"] for one in votes if one["vote"] == Vote.DOWN} == {
+        Outcome.TLS
+    }
 
 
 def _first(keys: Iterable[str]) -> str:

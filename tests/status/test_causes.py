@@ -143,6 +143,18 @@ def test_overloaded_survivors_belong_to_the_loss_but_a_bad_release_does_not() ->
     )
 
 
+@pytest.mark.parametrize(("outcome", "keys"), [("timeout", 1), ("tls", 2)])
+def test_overload_does_not_explain_a_survivors_bad_certificate(outcome: str, keys: int) -> None:
+    status = lose(south_lost(moved=True), "west")
+    status["clusters"][2]["verdict"] = "DATA_PLANE_DOWN"
+    for vote in status["clusters"][2]["signals"][0]["votes"]:
+        vote["outcome"] = outcome
+    for one in status["applications"]:
+        one["clusters"][0]["published"] = False
+        one["clusters"][2]["serves"] = False
+    assert sorted(one.key for one in causes(status)) == ["region/south", "region/west"][:keys]
+
+
 def test_a_lost_cluster_does_not_explain_a_failure_in_its_neighbour() -> None:
     status = fail(south_lost(moved=True), "shop", "west-1")
     status["clusters"][2]["region"] = "south"
