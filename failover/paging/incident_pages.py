@@ -264,6 +264,8 @@ class IncidentPager:
     def _refreshed(self, page: PagingAlert) -> PagingAlert:
         """Return an open page with the present facts. It gains the applications that it covers, so their teams get it too."""
         covered = [one for one in self._paging if _is_about(page, one)]
+        if covered and not page.cause:  # restored from a cluster's copy, which names only the first symptom
+            page = replace(page, cause=covered[0].key)
         covered += [
             one
             for one in self._paging

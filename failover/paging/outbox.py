@@ -235,6 +235,8 @@ def advance(
         if thread.ended is None and thread.topic.key in end:
             thread = replace(thread, ended=max(now, thread.began))
         alert = holding.get(thread.topic.key, thread.topic)
+        if alert.cause and not thread.topic.cause and thread.ended is None:
+            thread = replace(thread, topic=replace(thread.topic, cause=alert.cause))
         settled = alert.code in WRITER_CODES and (alert.outdated or alert.key not in holding)
         for notifier in notifiers if thread.ended is None and not settled else ():
             if (
@@ -331,7 +333,8 @@ def merge_outboxes(base: Outbox, own: Outbox, stored: Outbox, *, keep_open: bool
                 if other.at(delivery.notifier) is None or delivery != (old and old.at(delivery.notifier)):
                     other = other.with_delivery(delivery)
             calm = other.calm_since if thread.calm_since == (old and old.calm_since) else thread.calm_since
-            found[thread.id] = replace(other, ended=other.ended or thread.ended, calm_since=calm)
+            topic = replace(other.topic, cause=other.topic.cause or thread.topic.cause)
+            found[thread.id] = replace(other, topic=topic, ended=other.ended or thread.ended, calm_since=calm)
     kept = [one for one in found.values() if before.get(one.id) != one]  # the others have been finished here
     troubles = stored.troubles if own.troubles == base.troubles else own.troubles
     finished = _latest_fingerprints(*stored.finished, *sorted(set(own.finished) - set(base.finished)))

@@ -21,7 +21,7 @@ from failover.paging.open_pages import (
     pages_that_fit,
     parse_page_copy,
 )
-from failover.paging.outbox import Outbox, PageDelivery, Thread, sendable_messages
+from failover.paging.outbox import Outbox, PageDelivery, Thread, advance, merge_outboxes, sendable_messages
 from tests.controller.test_baseline_copies import restore
 from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
 from tests.support.fake_fleet import FakeFleet
@@ -197,3 +197,10 @@ def test_a_copy_with_an_unusable_page_counts_as_damaged(change: dict[str, Any]) 
     assert (
         parse_page_copy(encode_copy(PageCopy(fleet="production", pages=(replace(PAGE, **change),)))) is None
     )
+
+
+def test_a_restored_page_keeps_the_cause_that_the_leader_finds_for_it() -> None:
+    restored, found = adopt(Outbox(), [PAGE], {"pager"}), replace(TOPIC, cause="region/north")
+    after = advance(restored, {found.key: found}, [PAGER], begin=(), end=(), now=LATER)
+    stored = merge_outboxes(restored, after, restored, keep_open=True)
+    assert [one.cause for one in stored.open_alerts] == ["region/north"]
