@@ -159,6 +159,7 @@ def test_gaps_without_a_leader_add_up_and_page_sooner_in_an_outage_as_the_judge_
         pytest.param(15, "LL----LLL", WARMING_UP, id="upgrade of the only controller"),
         pytest.param(15, "LL-L-L-LL", WARMING_UP, id="rolling upgrade with three handovers"),
         pytest.param(30, "LL-L-LL", WARMING_UP, id="two rare scrapes that both meet a handover"),
+        pytest.param(30, "LL--LLL", WARMING_UP, id="restart of the only scraped controller"),
         pytest.param(60, "LL-LL", WARMING_UP, id="one missed scrape"),
         pytest.param(15, "LL-LL", FAILING, id="takeover during an outage"),
     ],
@@ -171,5 +172,15 @@ def test_handovers_and_upgrades_page_nobody(
         "interval": f"{scrape_s}s",
         "input_series": [scraped(ACTING, leads), scraped(sign, leads)],
         "alert_rule_test": [no_leader_at(at, fires=False) for at in range(0, scrape_s * len(leads), 5)],
+    }
+    check(promtool, tmp_path, test)
+
+
+def test_a_restart_adds_no_page_to_an_outage_that_has_paged(promtool: str, tmp_path: Path) -> None:
+    leads, page = [one == "L" for one in "LL--LL"], series(FIGURES, **{"page:clients-fail/shop": "1"})
+    test = {
+        "interval": "30s",
+        "input_series": [scraped(one, leads) for one in (ACTING, FAILING, page)],
+        "alert_rule_test": [no_leader_at(at, fires=False) for at in range(0, 180, 5)],
     }
     check(promtool, tmp_path, test)

@@ -33,7 +33,8 @@ groups:
             sum_over_time(failover:no_leader[2m:1s]) > 60
             or sum_over_time(failover:no_leader[2m:1s]) > 15 and on () (
               max_over_time(failover_application_service{state="failing"}[1m]) == 1
-              or max_over_time(failover_condition{code="not-judged", subject!=""}[1m]) == 1))
+              or max_over_time(failover_condition{code="not-judged", subject!=""}[1m]) == 1)
+            unless on () max_over_time(failover_page[1m]) == 1)
         labels: {severity: page}
         annotations:
           summary: "failover: no controller is the leader"

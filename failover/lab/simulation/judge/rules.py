@@ -55,7 +55,7 @@ def _fails(second: Second, application: str) -> bool:
 
 
 def no_leader_alert(seconds: Sequence[Second]) -> Iterator[bool]:
-    """For each second: whether `FailoverNoActingController` fires."""
+    """For each second: whether `FailoverNoActingController` fires, or yields to a `FailoverPage` that does."""
     absent = [one.word is None and not one.leader_known for one in seconds]
     for end, is_absent in enumerate(absent, 1):
         gaps_s = sum(absent[max(0, end - GAPS_WITHIN_S) : end]) if is_absent else 0
