@@ -68,7 +68,7 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
         if outage.idle and outage.run is None:
             state = "not in use"
         if outage.starting:
-            state = "starting, and has no clients yet"
+            state = "awaiting its next probes" if outage.published else "starting, and has no clients yet"
         # A controller that restarts judges anew; the run that is open tells that the loss is older.
         opened = [outage.run["opened_at"]] if outage.run and outage.run["state"] in UNFINISHED_STATES else []
         pages = (outage.confirmed or _is_overdue(status, outage)) and not outage.unused

@@ -51,7 +51,7 @@ class OutagePlace:
     unused: bool = False
     """The application runs there, but DNS sends no client there, and this failure is not the reason. It warns, and does not page."""
     starting: bool = False
-    """A deploy or pre-scaling has just started the application there, and the verdict dates from before. Implies `idle`."""
+    """A run has just started the application there, and the verdict dates from before. Implies `idle`."""
     suspended: tuple[str, ...] = ()
     """The applications whose addresses there are suspended."""
     drain_may_hurt: bool = False
@@ -228,6 +228,7 @@ def _application_outages(status: Status, lost: set[str]) -> Iterator[OutagePlace
                     application=item["name"],
                     cause=one.get("probe_failure", ""),
                     starting=starting,
+                    published=(item["name"],) if starting and one.get("published") else (),
                     idle=starting
                     or item.get("stopped", False)
                     or (not one.get("published") and _is_failure_expected(status, item["name"], one, run)),

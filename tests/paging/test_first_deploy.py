@@ -10,10 +10,11 @@ from failover.model.policy import DataProbe, Mode, Writers
 from failover.model.timing import Timing
 from failover.status.condition import Severity
 from failover.status.conditions import conditions_of
-from tests.controller.test_active_and_standby import NORTH, SOUTH, conditions
+from tests.controller.test_active_and_standby import NORTH, SOUTH, carry_out, conditions
+from tests.controller.test_region_loss_in_virtual_time import PERSON
 from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import NGINX, SITE, SiteFleet, site
-from tests.support.policies import policy
+from tests.support.policies import NAME, policy
 
 BOTH = (NORTH, SOUTH)
 LOSSES = {("loss", "site@*")}
@@ -111,6 +112,32 @@ def test_a_first_deploy_publishes_its_name_once_every_cluster_serves(recovers: b
             [] if recovers else [SOUTH],
             set(),
         )
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("works", [True, False])
+def test_a_started_standby_pages_only_for_probes_that_fail_after_it_got_clients(works: bool) -> None:
+    async def story() -> None:
+        found = await pushed()
+        fleet = found.fleet
+        fleet.paths.applications.clear()
+        await found.deploy()
+        await fleet.clock.sleep(40)
+        await carry_out(fleet, "drain", "south")
+        fleet.paths.applications[SITE, SOUTH] = Outcome.WRONG_ANSWER
+        await fleet.clock.sleep(45)
+        request = {"verb": "start", "kind": "failback", "domain": "region/south"}
+        await fleet.controller.command(PERSON | request | {"overrides": ["failing-check", "not-stable"]})
+        await fleet.until(lambda: len(fleet.addresses("example-test", NAME)) == 2, seconds=90, step=0.1)
+        if works:
+            fleet.paths.applications.clear()
+        seen = []
+        for _ in range(30):
+            await fleet.clock.sleep(0.5)
+            seen.append(("loss", f"site@{SOUTH}") in pages(fleet))
+        assert (seen[0], any(seen)) == (False, not works)
         await fleet.stop()
 
     run_virtual(story())

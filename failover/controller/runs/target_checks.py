@@ -20,7 +20,7 @@ from failover.execution.guards.check_rules import (
 from failover.execution.runs.serving_wait import GIVE_UP_AFTER_S
 from failover.health.checks.application import NO_CHECK, worst_of
 from failover.model.checks import CheckFinding, ServiceState
-from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
+from failover.model.ids import ApplicationName, ClusterName, RunId, StepId, Subject
 from failover.model.journal import Run, StepFailed
 from failover.model.observation import Outcome, ProbeDefinition, ProbeResult
 from failover.model.policy import Application
@@ -28,6 +28,7 @@ from failover.model.reasons import Refusal
 from failover.model.steps import ChangeRecordsStep, Step
 from failover.model.values import replace, value_type
 from failover.planner.fleet_view import published_values
+from failover.planner.records.moved_clients import moved_clients
 
 FAILURES_MIN = 3
 """The number of failed checks in a row before a run gives up, even if it was halted for longer than `GIVE_UP_AFTER_S`."""
@@ -57,9 +58,18 @@ class TargetChecks:
 
     async def allow(self, run: Run, step: Step) -> bool:
         """Whether the step may run now."""
-        return await self._targets_pass(run, step) and (
+        allowed = await self._targets_pass(run, step) and (
             not isinstance(step, ChangeRecordsStep) or await self._fresh.allow(run, step)
         )
+        if allowed and isinstance(step, ChangeRecordsStep):
+            self._note_started(step)
+        return allowed
+
+    def _note_started(self, step: ChangeRecordsStep) -> None:
+        context, fleet, name = self._context, self._context.policy.fleet, step.application
+        gaining = moved_clients(step.changes, published_values(fleet.clusters)).gaining
+        for cluster in gaining.difference(context.services.published(name)):
+            context.checks.note_started(Subject(cluster=cluster, application=name), fleet.timing.timeout_s)
 
     async def _targets_pass(self, run: Run, step: Step) -> bool:
         """Whether the checks pass. If not, the step is blocked with the cause, and fails after `GIVE_UP_AFTER_S`."""

@@ -19,6 +19,7 @@ from failover.model.observation import Observation, Outcome, ProbeDefinition, Pr
 from failover.model.policy import Policy
 from failover.model.service import ApplicationPlace
 from failover.model.values import replace
+from failover.model.verdict import Verdict, Vote
 
 Places = Mapping[tuple[ApplicationName, ClusterName], str]
 
@@ -35,6 +36,7 @@ class Checks:
         self._down: Collection[Subject] | None = None
         self._turns = BurstTurns()
         self._slow_ms: float | None = None
+        self._started: dict[Subject, float] = {}
         self.logs = EndpointLogs()
         self.lossy: dict[ClusterName, CheckFinding] = {}
         self.changes = 0
@@ -99,6 +101,18 @@ class Checks:
         return self._of(ApplicationName(definition.subject.application or "")).judge_own(
             definition, result, self._mono()
         )
+
+    def note_started(self, subject: Subject, timeout_s: float) -> None:
+        """Notes that a run is about to send a standby its first clients. Probes under way may fail for another `timeout_s`."""
+        self._started[subject] = self._mono() + timeout_s
+
+    def predates_start(self, verdict: Verdict) -> bool:
+        """Whether a down verdict rests on probes from before then, when the standby may have had no replicas."""
+        at = self._started.get(verdict.subject)
+        if at is None or not verdict.kind.no_longer_serves:
+            return False
+        later = sum(one.vote is Vote.DOWN and (one.measured_mono or at) > at for one in verdict.data.votes)
+        return later < verdict.data.quorum
 
     def find_flapping(self, since_mono: float) -> None:
         self.logs.find_flapping(since_mono, self._mono(), lambda name, at: at in self.duty(name).serving)

@@ -19,7 +19,7 @@ from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.policy import Application, Policy, TrafficOrder
 from failover.model.service import ApplicationHealth, ApplicationPlace, ServiceHealth, ServiceState
 from failover.model.time import Now
-from failover.model.verdict import Judgement
+from failover.model.verdict import Judgement, Verdict
 
 
 class Collectors(Protocol):
@@ -202,7 +202,7 @@ class Services:
                 if published is not None
                 else cluster in serving and not self._is_down(name, cluster),
                 cluster_verdict=judgement.of_cluster(cluster),
-                verdict=judgement.of(Subject(cluster=cluster, application=name)),
+                verdict=self._verdict(name, cluster),
                 through_dns=through_dns.get(cluster),
                 traffic=self._from.traffic.finding(name, cluster),
                 cached=(name, cluster) in cached,
@@ -215,6 +215,12 @@ class Services:
             )
             for cluster in clusters
         }
+
+    def _verdict(self, name: ApplicationName, cluster: ClusterName) -> Verdict | None:
+        """Probes from before a standby's start say nothing about the clients that it has got since."""
+        verdict = self._from.judgement.of(Subject(cluster=cluster, application=name))
+        outdated = verdict and self._from.checks.predates_start(verdict) and cluster in self.published(name)
+        return None if outdated else verdict
 
     def _adaptive(self) -> frozenset[ApplicationName]:
         if self._adaptive_in[0] is not (policy := self._from.policy):

@@ -12,10 +12,12 @@ from failover.model.policy import Application
 def starting_clusters(
     context: Context, application: Application, published: Collection[ClusterName]
 ) -> list[str]:
-    """Returns the failing clusters without clients, to which a drill or an unfinished deploy brings the first replicas."""
+    """Returns the failing clusters without clients, to which a drill or an unfinished deploy brings the first replicas,
+    and those that a run has started since the vantages last probed.
+    """
     name = application.name
     verdicts = (context.judgement.of(Subject(cluster=one, application=name)) for one in application.clusters)
-    failing = {one.subject.cluster for one in verdicts if one is not None and one.kind.no_longer_serves}
+    failing = {one.subject.cluster: one for one in verdicts if one is not None and one.kind.no_longer_serves}
     if not failing:
         return []
     plans = (run.plan for run in context.open_runs() if run.plan.run_kind is RunKind.DEPLOY)
@@ -23,7 +25,8 @@ def starting_clusters(
     rows = [row for part in parts for row in part.placements]
     started = {row.cluster for row in rows if row.after} - {row.cluster for row in rows if row.before}
     started |= drilled_clusters(context, name)
-    return sorted((started & failing).difference(published))
+    unprobed = {cluster for cluster, one in failing.items() if context.checks.predates_start(one)}
+    return sorted(started.intersection(failing).difference(published) | unprobed)
 
 
 def is_idle_standby(context: Context, subject: Subject) -> bool:
