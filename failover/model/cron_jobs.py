@@ -13,6 +13,7 @@ from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.objects import ObjectRef
 from failover.model.phase import Phase
 from failover.model.values import value_type
+from failover.model.verdict import VerdictKind
 
 DUE_ONCE = "failover/due-once"
 """Annotation of a CronJob whose `spec.suspend` failover sets when the application moves."""
@@ -42,6 +43,16 @@ class CronJobState:
         return self.exists and not self.suspended
 
 
+def may_start_jobs(kind: VerdictKind, *, evacuated: bool) -> bool:
+    """Whether a cluster with this verdict and an unreachable API server may be alive, as heartbeats or passing probes show.
+
+    Without a verdict, only the decision to evacuate it says that it is dead.
+    """
+    if kind is VerdictKind.UNKNOWN:
+        return not evacuated
+    return kind not in (VerdictKind.DOWN, VerdictKind.DATA_PLANE_DOWN)
+
+
 def state_word(ref: ObjectRef, *, suspended: bool) -> str:
     """Return the state's name for messages: `due` or `suspended` for a CronJob, `active` or `paused` for a KEDA object."""
     return (("due", "suspended"), ("active", "paused"))[ref.is_keda_object][suspended]
@@ -52,7 +63,7 @@ class CronJobStep:
     """Suspend or resume a CronJob in `cluster`, after the steps in `needs`.
 
     `others` are the other clusters that may have the CronJob; a resumed CronJob takes over their last schedule time. `despite`
-    lists the clusters in which the CronJob may stay unsuspended if they do not answer.
+    lists the clusters in which the CronJob may stay unsuspended if they do not answer, subject to the rule `runs-twice`.
     """
 
     kind: ClassVar[str] = "cron-job"

@@ -7,6 +7,8 @@ values of `Refusal.code`.
 from failover.model.codec import later
 from failover.model.values import value_type
 
+RUNS_TWICE = "runs-twice"
+"""The rule that keeps a `once` CronJob in a cluster where it cannot be suspended."""
 KEEPS_WRITER = "keep-running"
 """Refusal code: `drain --keep-running` cannot move an application that must be served beside a writer which stays."""
 STARTS_EMPTY = "starts-empty"

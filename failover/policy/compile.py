@@ -393,6 +393,7 @@ def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[Workloa
         on_shortage=OnShortage(spec.on_shortage),
         traffic=TrafficOrder(spec.traffic),
         moves_on_after_s=spec.moves_on_after,
+        cron_jobs_await_suspension=spec.resume_cron_jobs == "when-suspended",
         data_probe=_probe(item, spec.probe) if spec.probe is not None else None,
         checked=spec.check,
         metrics=compile_metrics(spec.metrics) if spec.metrics is not None else None,

@@ -322,6 +322,11 @@ class ApplicationSpec(Document):
         description="Required if `manifests` contain Jobs: `each` runs them in every cluster, `once` in one cluster of the fleet. The "
         'same applies to CronJobs. Use a mapping to choose by name, with `"*"` for all others.',
     )
+    resume_cron_jobs: Literal["when-silent", "when-suspended"] = Field(
+        "when-silent",
+        description="When a `once` CronJob of a lost cluster is resumed elsewhere. `when-suspended`: only once it is suspended "
+        "there, so Jobs can be missed. `when-silent`: also if that cluster shows no sign of life, so Jobs can run twice.",
+    )
     together: bool | None = Field(
         None,
         description="If true, a cluster runs either at least one replica of every workload, or no workload at "

@@ -40,7 +40,15 @@ GrantedField = Literal[
 ]
 MANIFEST_FIELDS = ("manifests", "values", "jobs", "overrides")
 """These fields describe a folder of manifests. The platform's values do not apply to the team's folder."""
-HARMLESS_FIELDS = (*MANIFEST_FIELDS, "namespace", "replicas", "together", "failbackSteps", "ignoreWorkloads")
+HARMLESS_FIELDS = (
+    *MANIFEST_FIELDS,
+    "namespace",
+    "replicas",
+    "together",
+    "failbackSteps",
+    "ignoreWorkloads",
+    "resumeCronJobs",
+)
 """The fields of an Application that every team may set."""
 
 

@@ -1,17 +1,23 @@
 """A `once` CronJob is due in one cluster, and follows the application. The clusters' objects are the witness."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from itertools import count
 from typing import Any
 
 import pytest
 
+from failover.execution.runs.outcome import outcome_of
 from failover.lab.virtual import run_virtual
+from failover.model.ids import ClusterName
 from failover.model.journal import Run, RunState
 from failover.model.observation import Outcome
 from failover.model.policy import Mode, Writers
 from failover.policy.manifests.cron_jobs import mark_single_cluster
+from failover.status.condition import Severity
+from failover.status.conditions import conditions_of
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.support.manifests import SITE, SiteFleet, a_site, manifest, manifests
 from tests.support.manifests import site as placed_in
@@ -113,6 +119,68 @@ def test_it_stays_in_a_lost_cluster_whose_api_server_throttles_and_moves_afterwa
             await site.fleet.until(lambda: "south-1" in due(site), seconds=300, step=0.5)
             assert ("north-1" in due(site)) == (then == "dies")
             assert RunState.FAILED not in {one.state for one in runs(site.fleet)}
+
+    run_virtual(story())
+
+
+async def send_heartbeats(site: SiteFleet) -> None:
+    assert site.fleet.controller is not None
+    for number in count(1):
+        site.fleet.controller.beat(ClusterName("north-1"), "boot", number)
+        await site.fleet.clock.sleep(5)
+
+
+def is_held(site: SiteFleet) -> bool:
+    assert site.fleet.controller is not None
+    return any(
+        one.severity is Severity.PAGE and "--override runs-twice" in one.sentence
+        for one in conditions_of(site.fleet.controller.status(), site.fleet.clock.now().wall.timestamp())
+    )
+
+
+@pytest.mark.parametrize("then", ["answers", "falls-silent"])
+def test_it_stays_in_a_cut_off_cluster_that_sends_heartbeats_and_moves_afterwards(then: str) -> None:
+    async def story() -> None:
+        async with deployed(Mode.AUTO) as site:
+            heartbeats = asyncio.create_task(send_heartbeats(site))
+            site.fleet.kill_cluster("north-1")
+            await site.fleet.until(lambda: is_held(site), seconds=200, step=5)
+            assert (due(site), site.replicas["south-1"]) == (["north-1"], 3)
+            if then == "answers":
+                site.fleet.revive_cluster("north-1")
+                site.fleet.paths.data["north-1"] = Outcome.REFUSED
+            else:
+                heartbeats.cancel()
+            await site.fleet.until(lambda: "south-1" in due(site), seconds=200, step=0.5)
+            assert ("north-1" in due(site)) == (then == "falls-silent")
+            await site.fleet.until(lambda: not is_held(site), seconds=60, step=5)
+            heartbeats.cancel()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("dies", ["before-the-plan", "after-the-plan"])
+def test_with_when_suspended_only_an_override_takes_it_from_a_silent_cluster(dies: str) -> None:
+    async def story() -> None:
+        async with deployed(Mode.AUTO) as site:
+            assert site.fleet.controller is not None
+            policy = site.fleet.controller.policy
+            strict = tuple(replace(one, cron_jobs_await_suspension=True) for one in policy.applications)
+            await site.fleet.controller.in_force.use_policy(
+                replace(policy, applications=strict, generation="2")
+            )
+            await deploy(site)
+            site.fleet.kill_cluster("north-1")
+            if dies == "after-the-plan":
+                await start(site, "evacuation", overrides=["still-serving"])
+            await site.fleet.until(lambda: is_held(site), seconds=240, step=5)
+            assert (due(site), site.replicas["south-1"]) == (["north-1"], 3)
+            first = await ended(site, runs(site.fleet)[-1].id)
+            assert outcome_of(first.plan, first).state is RunState.PARTIAL
+            anyway = await start(site, "evacuation", applications=[SITE], overrides=["runs-twice"])
+            run = await ended(site, anyway)
+            assert (run.state, due(site)) == (RunState.DONE, ["north-1", "south-1"])
+            await site.fleet.until(lambda: not is_held(site), seconds=60, step=5)
 
     run_virtual(story())
 

@@ -7,7 +7,7 @@ from tests.teams.repositories import Data, an_object, deployment, ingress, pod
 RBAC, GATEWAY = "rbac.authorization.k8s.io/v1", "gateway.networking.k8s.io/v1"
 # fmt: off
 HARMLESS: Data = {
-    "manifests": "k8s/", "namespace": "alpha", "values": [], "jobs": "once", "replicas": "each", "together": False,
+    "manifests": "k8s/", "namespace": "alpha", "values": [], "jobs": "once", "resumeCronJobs": "when-suspended", "replicas": "each", "together": False,
     "failbackSteps": [50, 100], "ignoreWorkloads": ["preview-*"],
     "overrides": [{"where": "region/north", "object": "Deployment/alpha/web", "set": {"spec.minReadySeconds": 5}}],
 }

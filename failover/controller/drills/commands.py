@@ -258,8 +258,8 @@ class DrillCommands:
                 yield Lag(database=database.name, rpo_s=database.rpo_s, seconds=seconds and round(seconds, 1))
 
 
-MANUAL_MOVE_CODES = ("no-writer", "single-writer", "manual")
-"""Codes for primaries and single writers that only a person moves after a loss. They do not fail a `how: plan` drill."""
+MANUAL_MOVE_CODES = ("no-writer", "single-writer", "runs-twice", "manual")
+"""Codes for primaries, single writers and CronJobs that only a person moves after a loss. They do not fail a `how: plan` drill."""
 
 
 def drill_request_fields(began: DrillBegan) -> api.Data:

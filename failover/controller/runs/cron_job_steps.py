@@ -2,7 +2,7 @@
 
 A CronJob is `due` in a cluster where it exists and is not suspended. Before a CronJob is resumed, all other clusters are
 checked and their last schedule time is copied, so that no scheduled Job runs twice (invariant I53). `step.despite` names the
-clusters that need not answer for that.
+clusters that need not answer for that, as long as they count as dead.
 """
 
 import asyncio
@@ -13,14 +13,14 @@ from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import TARGET_ERROR, is_stopping, wait_began
 from failover.model.changes import CronJobChange
-from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep, state_word
+from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep, may_start_jobs, state_word
 from failover.model.errors import TargetError, Throttled
 from failover.model.ids import ClusterName
 from failover.model.journal import Entry, Run, StepFailed, StepState
 from failover.model.objects import ObjectRef
 from failover.model.plan import RunKind
-from failover.model.reasons import Refusal
-from failover.model.verdict import SignalState
+from failover.model.reasons import RUNS_TWICE, Refusal
+from failover.model.verdict import SignalState, VerdictKind
 
 POLL_S, READ_TIMEOUT_S = 0.5, 3.0
 SETTLE_S = 1.0
@@ -36,7 +36,10 @@ class CronJobSteps:
         context, progress = self._context, run.steps[step.id]
         state = await self._read(step.cluster, step.object)
         if isinstance(state, TargetError):
-            await self._block(run, step, TARGET_ERROR, f"{step.object} cannot be read: {state}")
+            # It gives up together with the resume that waits for it. A later suspension would leave the CronJob active nowhere.
+            awaited = progress.state is StepState.PENDING and self._is_awaited(run, step)
+            code = RUNS_TWICE if awaited else TARGET_ERROR
+            await self._block(run, step, code, f"{step.object} cannot be read: {state}")
             return
         context.blocked_steps.target_answers(run.id, [step.id])
         reached, entries = state.due is not step.suspend, list[Entry]()
@@ -97,6 +100,9 @@ class CronJobSteps:
                 why = "is still active" if answers and other else "may still be active"
                 await self._block(run, step, "due-elsewhere", f"{step.object} {why} in {name}")
                 return
+            if (other is None or other.due) and self._may_run_twice(run, step, name):
+                await self._block(run, step, RUNS_TWICE, f"{name} may still start Jobs of {step.object}")
+                return
             if other and answers and other.forbids_overlap and other.running and name not in step.despite:
                 await self._block(run, step, "due-elsewhere", f"a Job of {step.object} still runs in {name}")
                 return
@@ -129,6 +135,28 @@ class CronJobSteps:
         verdict = self._context.judgement.of_cluster(cluster)
         return isinstance(error, Throttled) or (
             verdict is not None and verdict.control.state is SignalState.UP
+        )
+
+    def _may_run_twice(self, run: Run, step: CronJobStep, lost: ClusterName) -> bool:
+        """Return whether the rule `runs-twice` keeps the CronJob in a cluster that cannot be read, by the latest verdict."""
+        context = self._context
+        verdict = context.judgement.of_cluster(lost)
+        kind = VerdictKind.UNKNOWN if verdict is None else verdict.kind
+        strict = any(
+            one.cron_jobs_await_suspension
+            for one in context.policy.applications
+            if one.name == step.application
+        )
+        alive = strict or may_start_jobs(kind, evacuated=run.plan.run_kind.answers_loss)
+        return alive and RUNS_TWICE not in run.plan.overrides
+
+    def _is_awaited(self, run: Run, step: CronJobStep) -> bool:
+        """Return whether the step suspends a CronJob in a lost cluster, and the run cannot resume it elsewhere before that."""
+        own = (one for one in run.plan.steps if isinstance(one, CronJobStep) and one.object == step.object)
+        return (
+            step.cluster in step.despite
+            and self._may_run_twice(run, step, step.cluster)
+            and any(not one.suspend and run.steps[one.id].state is not StepState.DONE for one in own)
         )
 
     async def _send(self, run: Run, step: CronJobStep, state: CronJobState, last: datetime | None) -> None:

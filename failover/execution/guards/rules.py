@@ -107,6 +107,7 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     ("not-ours", "I31", BY_NAME, "only objects that failover created or adopted are changed"),
     ("conflict", "I31", BY_NAME, "fields that belong to another field manager are not changed"),
     ("due-elsewhere", "I53", FIRM, ("a CronJob that must run in only one cluster (`once`) is not resumed " "while it is active in another reachable cluster")),
+    ("runs-twice", "I53", BY_NAME, "a `once` CronJob is not resumed while an unreachable cluster that may be alive still has it enabled"),
     ("absence", "I36", FIRM, ("only a person's command deletes objects: removing a manifest file or a " "policy entry does not stop or delete anything")),
     ("data", "I36", BY_NAME, "objects that hold data are deleted only with `--with-data`"),
     ("soak", "I38", BY_NAME, ("a new version must serve in one cluster for the `soak` period before " "it rolls out to the others, region by region")),

@@ -21,6 +21,7 @@ from failover.model.plan import ApplicationPlan, ObjectRow, Plan, RunKind
 from failover.model.reasons import (
     FAILING_CHECK,
     KEEPS_WRITER,
+    RUNS_TWICE,
     SHORTAGES,
     STARTS_EMPTY,
     SUGGEST_COMMAND,
@@ -60,6 +61,7 @@ REMEDIES = {
     "conflict": "confirm that the manifests should overwrite the conflicting fields",
     "not-ours": "confirm that failover should adopt the existing object",
     "single-writer": "make sure that the workload's old pods have stopped",
+    RUNS_TWICE: "make sure that the unreachable cluster starts no Jobs",
     STARTS_EMPTY: "copy the workload's data to the target cluster",
     "workload-deleted": "create the workload again in the cluster where it was deleted",
     "no-writer": "",
@@ -75,7 +77,7 @@ REMEDIES = {
     PENDING_CODE: "wait until the cluster is reachable",
 }
 """The step that a person takes before the next command, by the code of a shortfall."""
-TO_OVERRIDE = ("conflict", "not-ours", "single-writer", STARTS_EMPTY)
+TO_OVERRIDE = ("conflict", "not-ours", "single-writer", RUNS_TWICE, STARTS_EMPTY)
 """Rules that hold until a person overrides them. The causes of all others can be removed."""
 ONE_TIME_OVERRIDES = ("busy", "job-unknown", "job-unproven")
 """Overrides about one run or Job, which the next command must not repeat."""

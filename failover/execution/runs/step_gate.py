@@ -42,6 +42,7 @@ TEMPORARY_REFUSALS = frozenset(
         "dead-endpoint",
         "still-answered",
         "due-elsewhere",
+        "runs-twice",
         "suspended",
     }
 )

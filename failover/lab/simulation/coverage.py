@@ -85,6 +85,7 @@ NOT_SIMULATED = {
     "job-unknown": "simulated applications have no Jobs",
     "job-unproven": "simulated applications have no Jobs",
     "failing-check": "random simulations rarely break an application during a planned move, so a saved scenario tests this safety rule",
+    "runs-twice": "random simulations rarely isolate the cluster that runs the CronJob, so a saved story tests this safety rule",
     "moved-on": "this safety rule never refuses a change, so the simulation has no refusals to count",
     "version": "this safety rule triggers only if a cluster missed a deploy and also rejects an object",
     "older-controller": "all simulated controllers run the same release",

@@ -7,13 +7,19 @@ plan steps, and a `Release` the objects of one version of its manifests.
 
 from collections.abc import Collection, Iterator, Sequence
 
-from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep, suspension_part_name
+from failover.model.cron_jobs import (
+    CronJobState,
+    CronJobStep,
+    WaitCronJobStep,
+    may_start_jobs,
+    suspension_part_name,
+)
 from failover.model.database_steps import AwaitedMemberState, WaitDatabaseStep
-from failover.model.ids import ClusterName, StepId
+from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.objects import ObjectRef, Release
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application, Mode
-from failover.model.reasons import Refusal
+from failover.model.reasons import RUNS_TWICE, Refusal
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep, Step, WaitReadyStep
 from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
@@ -39,7 +45,7 @@ class CronJobMove:
     resumes: bool = False
     leaves: tuple[ClusterName, ...] = ()
     despite: tuple[ClusterName, ...] = ()
-    held: str = ""
+    held: Refusal | None = None
     lacks: bool = False
     """Whether holding the CronJob back makes the run `partial`."""
 
@@ -131,17 +137,22 @@ def _plan_move(
     if able and (home is None or (fleet.returns and able[0] in fleet.sources)):
         home = able[0]
     if not due and (by_hand := _suspended_by_hand(fleet, states)):
-        return CronJobMove(ref=ref, held=f"{ref} stays suspended: {by_hand}")
+        return CronJobMove(ref=ref, held=_held(f"{ref} stays suspended: {by_hand}"))
     if home is None:
         leaves = not fleet.sources.isdisjoint(due) and fleet.request.run_kind in LEAVING_RUNS
         sentence = (
             f"{ref} stays in cluster {join_abbreviated(due)}: no other cluster that serves "
             f"application {release.application} can run this CronJob"
         )
-        return CronJobMove(ref=ref, held=sentence, lacks=True) if leaves else CronJobMove(ref=ref)
+        return CronJobMove(ref=ref, held=_held(sentence), lacks=True) if leaves else CronJobMove(ref=ref)
     unsure = [name for name, state in states.items() if name != home and (state is None or state.due)]
     silent = [name for name in unsure if not fleet.control_is_up(name)]
     lost = [name for name in unsure if _is_cluster_lost(fleet, release, name)]
+    # A plan that leaves other clusters than its home lacks nothing by holding it.
+    concerned = any(name in fleet.sources for name in unsure)
+    unsuspended = [name for name in silent if name in lost]
+    if home not in due and (refusal := _refuse_running_twice(fleet, release, ref, unsuspended)):
+        return CronJobMove(ref=ref, held=refusal, lacks=concerned)
     # The controller reads a returning cluster before the vantages confirm that its API server answers.
     back = [name for name in lost if (name, release.application) in fleet.snapshot.away and fleet.fresh(name)]
     if home not in due and (open_ := [name for name in silent if name not in lost or name in back]):
@@ -149,11 +160,34 @@ def _plan_move(
             f"{ref} is not resumed in another cluster, because the CronJob may still be enabled in "
             f"{join_abbreviated(open_)}, whose API server is not known to be up"
         )
-        # A plan that leaves other clusters than its home lacks nothing by that.
-        concerned = any(name in fleet.sources for name in unsure)
-        return CronJobMove(ref=ref, held=sentence, lacks=concerned)
+        return CronJobMove(ref=ref, held=_held(sentence), lacks=concerned)
     leaves_ = tuple(name for name in unsure if name not in silent and (name in due or home not in due))
     return CronJobMove(ref=ref, home=home, resumes=home not in due, leaves=leaves_, despite=tuple(lost))
+
+
+def _held(sentence: str) -> Refusal:
+    return Refusal(code="cron-job", sentence=sentence)
+
+
+def _refuse_running_twice(
+    fleet: FleetView, release: Release, ref: ObjectRef, unsuspended: Sequence[ClusterName]
+) -> Refusal | None:
+    """Refuses, unless overridden, to resume a CronJob that a lost cluster may still run."""
+    strict = fleet.policy.application(release.application).cron_jobs_await_suspension
+    alive = [
+        one for one in unsuspended if strict or may_start_jobs(fleet.kind(one), evacuated=fleet.unplanned)
+    ]
+    if not alive:
+        return None
+    sentence = (
+        f"{ref} is not resumed elsewhere, because it cannot be suspended in {join_abbreviated(alive)}, which may "
+        "still start its Jobs; if that cluster does not, the Jobs are missed"
+    )
+    if fleet.unplanned and not fleet.request.by_person:
+        command = f"failover evacuate {fleet.request.domain} --application {release.application}"
+        sentence += f"; `{command} --override {RUNS_TWICE}` resumes it anyway"
+    refusal = Refusal(code=RUNS_TWICE, sentence=sentence, overridable=True)
+    return None if fleet.overridden(refusal) else refusal
 
 
 def _suspended_by_hand(fleet: FleetView, states: dict[ClusterName, CronJobState | None]) -> str:
@@ -191,10 +225,10 @@ def _with_move(
     """Adds a CronJob's move to `part`. The old cluster keeps its replicas until the running Job has ended."""
     plan = part.plan
     if move.held:
-        held = (Refusal(code="cron-job", sentence=move.held, application=plan.application),) * move.lacks
+        held = (replace(move.held, application=plan.application),) * move.lacks
         return replace(
             part,
-            plan=replace(plan, notes=(*plan.notes, move.held), held_back=(*plan.held_back, *held)),
+            plan=replace(plan, notes=(*plan.notes, move.held.sentence), held_back=(*plan.held_back, *held)),
         )
     if not (move.resumes or move.leaves):
         return part
@@ -206,7 +240,7 @@ def _with_move(
         else one
         for one in part.steps
     )
-    notes = (*plan.notes, _describe_move(fleet, move))
+    notes = (*plan.notes, _describe_move(fleet, plan.application, move))
     return replace(part, plan=replace(plan, notes=notes), steps=_sort_by_dependencies([*steps, *own]))
 
 
@@ -282,7 +316,7 @@ def _sort_by_dependencies(steps: Sequence[Step]) -> tuple[Step, ...]:
     return tuple(found.values())
 
 
-def _describe_move(fleet: FleetView, move: CronJobMove) -> str:
+def _describe_move(fleet: FleetView, application: ApplicationName, move: CronJobMove) -> str:
     if not move.resumes:
         return (
             f"{move.ref} stays enabled in cluster {move.home}, and is suspended in "
@@ -294,7 +328,8 @@ def _describe_move(fleet: FleetView, move: CronJobMove) -> str:
         states = (_state(fleet, name, move.ref) for name in move.leaves)
         forbids = not fleet.unplanned and any(one and one.forbids_overlap for one in states)
         sentence += ", and any Job running there must finish" * forbids
-    if move.despite:
+    waits = fleet.policy.application(application).cron_jobs_await_suspension
+    if move.despite and (not waits or RUNS_TWICE in fleet.request.overrides):
         sentence += (
             f"; the CronJob could run twice if cluster {join_abbreviated(move.despite)} is still running behind a network "
             "partition. The CronJob is suspended in that cluster once the cluster is reachable"

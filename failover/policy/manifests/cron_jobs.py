@@ -39,7 +39,8 @@ def single_cluster_cron_jobs(
             if clusters != 1 and "startingDeadlineSeconds" not in (json.loads(item.body).get("spec") or {}):
                 sentence = (
                     "has no `startingDeadlineSeconds`, so a cluster that returns from an outage starts a missed Job "
-                    "that another cluster has already run: set this field, for example to 120"
+                    "that another cluster has already run: set this field, for example to 120. If a Job must never "
+                    "run twice, also set `resumeCronJobs: when-suspended` in the Application"
                 )
         elif scopes.get(item.ref) is JobScope.ONCE and len(suspended) > 1:
             sentence = (
