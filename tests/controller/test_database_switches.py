@@ -214,6 +214,36 @@ def test_after_a_move_that_stops_halfway_one_command_gives_a_writer(
     play(story, database_policy())
 
 
+@pytest.mark.parametrize("fault", ["dead", "unreachable"])
+def test_a_demotion_is_undone_if_the_target_is_lost_before_its_promotion(fault: str) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        run = (await fleet.ask("start", "drain", "north"))["run"]
+        await fleet.until(lambda: fleet.orders.changes, seconds=120, step=0.01)
+        setattr(fleet.faults(SOUTH), fault, True)
+        await fleet.until(lambda: not fleet.orders.writers(), seconds=10)
+        await fleet.until(lambda: fleet.orders.writers() == [NORTH], seconds=35)
+        assert (await fleet.finish(run)).state is RunState.PARTIAL
+        assert (fleet.published(), fleet.orders.lost(NORTH)) == ([NORTH], [])
+        setattr(fleet.faults(SOUTH), fault, False)
+        await fleet.clock.sleep(30)
+        assert (await fleet.carry_out("drain", "north")).state is RunState.DONE
+        assert_all_at(fleet, SOUTH, [0, 6, 0])
+
+    play(story, database_policy())
+
+
+def test_a_demotion_stands_once_the_promotion_was_sent() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.faults(SOUTH).lose_answers = 1
+        await fleet.ask("start", "drain", "north")
+        await fleet.until(lambda: len(fleet.orders.changes) == 2, seconds=120, step=0.01)
+        fleet.faults(SOUTH).unreachable = True
+        await fleet.clock.sleep(60)
+        assert fleet.orders.writers() == [SOUTH]
+
+    play(story, database_policy())
+
+
 @pytest.mark.parametrize("after_s", [0.6, 1.4, 2.0, 3.5, 5.0, 5.6, 6.5, 8.0, 9.5])
 def test_a_crash_or_an_abort_in_mid_switch_promotes_once(after_s: float) -> None:
     async def story(fleet: DatabaseFleet) -> None:

@@ -11,11 +11,16 @@ from failover.controller.runs.apply_changes import apply_changes, done, read_bac
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.runs.target_checks import PAUSE_S, TargetChecks
 from failover.controller.state.context import Context
+from failover.execution.runs.demoted_writers import (
+    refuse_silent_target,
+    unsent_promotions,
+    with_demotion_undone,
+)
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.model.changes import DatabaseChange
 from failover.model.database_steps import DatabaseAction, DatabaseStep, PromotionMethod
 from failover.model.databases import Database, Driver
-from failover.model.journal import Entry, Run, StepFailed, StepState
+from failover.model.journal import Entry, Run, RunWidened, StepFailed, StepState
 from failover.model.reasons import Refusal
 from failover.model.replication import FRESH_S, MemberReport, MemberRole
 
@@ -50,6 +55,21 @@ class RoleSteps:
         else:
             await self._read_and_apply(run, step, database)
 
+    async def undo_demotion(self, run: Run) -> bool:
+        """Add steps that restore a demoted writer whose successor cannot take over. Returns whether steps were added."""
+        context = self._context
+        for step in () if context.doubt else unsent_promotions(run):
+            database = next((one for one in context.policy.databases if one.name == step.database), None)
+            now = context.now()
+            if database and (
+                plan := with_demotion_undone(run, step, context.databases.state(database, now), now)
+            ):
+                reason = f"{step.cluster} cannot take over database {step.database}, so {step.other} becomes its writer again"
+                await context.append([(run.id, RunWidened(plan=plan, reason=reason))])
+                context.notice("run.widened", f"run {run.id}: {reason}", about=run.id, run=run.id)
+                return True
+        return False
+
     def _begins_switchover(self, step: DatabaseStep, database: Database) -> bool:
         """Whether the step is the first to disturb a working primary. False for an interrupted switchover, which must be
         completed.
@@ -68,6 +88,11 @@ class RoleSteps:
         member = context.databases.state(database, context.now()).member(step.cluster)
         if progress.state is not StepState.PENDING or member.error:
             member = await context.databases.look(step.database, step.cluster)
+        if member.error and step in unsent_promotions(run):
+            now = context.now()
+            if silent := refuse_silent_target(run, context.databases.state(database, now), now):
+                await self._fail(run, step, silent.code, silent.sentence)
+                return
         if member.error or (
             member.look.configured is MemberRole.UNKNOWN and step.action is not DatabaseAction.FENCE
         ):

@@ -5,6 +5,7 @@ For example, before `west` is promoted in a switchover, it must have replayed th
 """
 
 from failover.controller.state.context import Context
+from failover.execution.runs.demoted_writers import refuse_silent_target
 from failover.execution.runs.step_gate import wait_began
 from failover.model.database_steps import AwaitedMemberState, WaitDatabaseStep
 from failover.model.databases import Database, Driver
@@ -72,6 +73,10 @@ class RoleWaits:
                 else f"reports the role {member.look.role}"
             )
             return StepDone(step=step.id, note=f"{step.cluster} {seen}", handover=handover)
+        if step.until is AwaitedMemberState.LAST_POSITION and (
+            silent := refuse_silent_target(run, state, now)
+        ):
+            return StepFailed(step=step.id, refusal=silent)
         # These waits would keep a promotion out.
         needs_writer = step.until is AwaitedMemberState.CAUGHT_UP or (
             step.until is AwaitedMemberState.FOLLOWS and not state.may_be_electing(now)

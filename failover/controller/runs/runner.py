@@ -130,7 +130,8 @@ class Runner:
             agenda = next_actions(run, context.now().wall, blocked, self._busy_with_objects(run_id))
             took_s = context.now().mono - began
             try:
-                progressed = await self._restart_writers(run) or await self._dispatch(run, agenda)
+                widened = await self._restart_writers(run) or await self._roles.undo_demotion(run)
+                progressed = widened or await self._dispatch(run, agenda)
             except StoreError as error:
                 context.emit_event(
                     "journal.trouble",

@@ -6,6 +6,7 @@ For example, an evacuation of `east` promotes the standby in `west`. The record 
 
 from datetime import datetime
 
+from failover.execution.runs.demoted_writers import is_undo
 from failover.model.changes import DatabaseChange
 from failover.model.database_steps import (
     AwaitedMemberState,
@@ -93,7 +94,7 @@ def _failback_destinations(
     """The failback destinations after a promotion. A person's switchover clears them. A failback removes its own and all later
     ones.
     """
-    if run.plan.run_kind is RunKind.SWITCH:
+    if run.plan.run_kind is RunKind.SWITCH and not is_undo(step):
         return ()
     if step.cluster in homes:
         return homes[: homes.index(step.cluster)]
