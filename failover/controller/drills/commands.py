@@ -164,7 +164,7 @@ class DrillCommands:
             for one in outcome_of(from_plain(Plan, found.answer["plan"])).missing
         )
         plan = (
-            "a failover plan that needs a person to move a database writer or a workload with `writers: single`"
+            "a failover plan that needs a person to move a database writer, a CronJob or a workload with `writers: single`"
             if waits
             else "a complete plan"
         )

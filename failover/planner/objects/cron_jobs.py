@@ -155,6 +155,8 @@ def _plan_move(
         return CronJobMove(ref=ref, held=refusal, lacks=concerned)
     # The controller reads a returning cluster before the vantages confirm that its API server answers.
     back = [name for name in lost if (name, release.application) in fleet.snapshot.away and fleet.fresh(name)]
+    if RUNS_TWICE in fleet.request.overrides:  # the inventory of a cluster that was just lost is fresh too
+        back = []
     if home not in due and (open_ := [name for name in silent if name not in lost or name in back]):
         sentence = (
             f"{ref} is not resumed in another cluster, because the CronJob may still be enabled in "
