@@ -317,6 +317,22 @@ def test_an_autoscalers_minimum_returns_to_what_it_was() -> None:
     ]
 
 
+@pytest.mark.parametrize(("least", "expected"), [(2, [(2, 6), (6, 2)]), (6, [])])
+def test_an_idle_autoscaler_keeps_its_replicas_until_clients_have_returned(
+    least: int, expected: list[tuple[int, int]]
+) -> None:
+    scaler = Autoscaler(name="web", min_replicas=least, max_replicas=20, resource_version="1")
+    world = World()
+    for name in ("east", "north", "west"):
+        world.hold(name, state(ref(), 6, autoscaler=scaler))
+    made = back(evacuated(world))
+    steps = [step for step in made.steps if isinstance(step, ScaleStep) and step.cluster == WEST]
+    assert [(step.before, step.after) for step in steps] == expected
+    if steps:
+        ready, _, old_answers = (step for step in made.steps if not isinstance(step, ScaleStep))
+        assert (ready.needs, steps[1].needs) == ((steps[0].id,), (old_answers.id,))
+
+
 def test_an_autoscalers_maximum_returns_to_what_it_was_unless_somebody_has_changed_it() -> None:
     scaler = Autoscaler(name="web", min_replicas=2, max_replicas=7, resource_version="1")
     world = World()

@@ -9,13 +9,13 @@ from collections.abc import Collection, Iterable
 
 from failover.model.ids import ClusterName, StepId
 from failover.model.policy import Application
-from failover.model.steps import Step
+from failover.model.steps import Phase, Step
 from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.desired.versions import VersionUpdate, version_update_steps
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.ramp import Ramp, ramp_steps
 from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
-from failover.planner.target.changes import changes_of, replicas_after, shrink_steps
+from failover.planner.target.changes import changes_of, idle_autoscalers, replicas_after, shrink_steps
 from failover.planner.target.target import Target, Targets
 from failover.planner.target.writers import other_writer_clusters
 from failover.planner.together.groups import groups_of, published_in, wanted
@@ -34,7 +34,10 @@ def failback_steps(
     )
     grow = build.grow(row for target in replicated for row in _additions(fleet, target))
     beside = published_in(fleet, application) - fleet.sources if fleet.sources else frozenset()
-    awaited = _replicas_to_await(fleet, application, replicated, _gaining_clusters(fleet, application, ramp))
+    gaining = _gaining_clusters(fleet, application, ramp)
+    idle = [one for target in replicated for one in idle_autoscalers(fleet, target, gaining)]
+    grow += [build.scale_minimum(raised, Phase.CAPACITY) for raised, _ in idle]
+    awaited = _replicas_to_await(fleet, application, replicated, gaining)
     ready = _wait_for_originals(
         build, "many-home", (row for row in awaited if row[0] not in beside), ids(grow)
     )
@@ -70,6 +73,7 @@ def failback_steps(
             else "these replicas are no longer needed as replacements for another cluster",
         )
     ]
+    release += [build.scale_minimum(restored, Phase.RELEASE, needs) for _, restored in idle]
     return (*first, *writing, *rolled_out, *records, *others, *release)
 
 

@@ -4,16 +4,19 @@ failover scales an autoscaled workload up by raising the autoscaler's minimum. W
 operation (`resting`), the former limits are restored, and the autoscaler scales down as the load drops.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from failover.model.baseline_records import FormerLimits, WorkloadAt
 from failover.model.ids import ClusterName, StepId
 from failover.model.inventory import Autoscaler, WorkloadState
 from failover.model.steps import Phase, Step
 from failover.model.values import replace, value_type
+from failover.model.verdict import VerdictKind
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import Builder, Resize, ids
 from failover.planner.target.target import Target, Targets, failback_clusters, may_change
+
+RESTORES_LIMITS = "restores the autoscaler's limits; the autoscaler then scales down as the load drops"
 
 
 @value_type
@@ -120,6 +123,32 @@ def _maximum_after(autoscaler: Autoscaler, former: FormerLimits, minimum: int) -
     return found if found < autoscaler.max_replicas else None
 
 
+def idle_autoscalers(
+    fleet: FleetView, target: Target, joining: Collection[ClusterName]
+) -> Iterator[tuple[Resize, Resize]]:
+    """Yields a raised and a restored minimum for each returning cluster that still runs its replicas. Until clients arrive, its
+    autoscaler may remove them at any moment. A failback does not wait for a doubtful API server for that.
+    """
+    unchanged = target.goal.keys() - {one.cluster for one in changes_of(fleet, target)}
+    for cluster in sorted(failback_clusters(fleet).intersection(joining, unchanged)):
+        state = fleet.state(cluster, target.ref)
+        if state is None or (autoscaler := state.autoscaler) is None:
+            continue
+        kept = min(target.goal[cluster], autoscaler.max_replicas)
+        if (
+            kept > autoscaler.min_replicas
+            and fleet.kind(cluster) is VerdictKind.HEALTHY
+            and fleet.fresh(cluster)
+        ):
+            raised = replace(state, autoscaler=replace(autoscaler, min_replicas=kept))
+            yield (
+                Resize.of(
+                    cluster, state, kept, "keeps the autoscaler from removing replicas before clients return"
+                ),
+                Resize.of(cluster, raised, autoscaler.min_replicas, RESTORES_LIMITS),
+            )
+
+
 def replicas_after(fleet: FleetView, targets: Targets) -> dict[WorkloadAt, int]:
     """The replicas of each workload and cluster that change."""
     return {
@@ -135,12 +164,7 @@ def shrink_steps(build: Builder, change: TargetChange, needs: tuple[StepId, ...]
     if change.minimum is not None and (autoscaler := change.state.autoscaler) is not None:
         raised = max(autoscaler.min_replicas, change.after if change.added > 0 else 0)
         state = replace(change.state, autoscaler=replace(autoscaler, min_replicas=raised))
-        limits = Resize.of(
-            change.cluster,
-            state,
-            change.minimum,
-            "restores the autoscaler's limits; the autoscaler then scales down as the load drops",
-        )
+        limits = Resize.of(change.cluster, state, change.minimum, RESTORES_LIMITS)
         steps.append(build.scale_minimum(limits, Phase.RELEASE, needs, maximum=change.maximum))
     if change.added < 0 and (not steps or not change.after):
         steps += build.release(
