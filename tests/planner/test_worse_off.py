@@ -2,6 +2,7 @@
 
 import re
 from dataclasses import replace
+from fractions import Fraction
 from typing import Any
 
 import pytest
@@ -290,3 +291,53 @@ def test_clients_leave_a_recovered_cluster_only_for_all_their_replicas(count: in
     ready = {EAST: 6, NORTH: count, WEST: count}
     assert not is_refused(fleet(), THREE, (NORTH, WEST), ready)
     assert is_refused(fleet(), THREE, (NORTH, WEST), ready, ready_share=RECOVERED_READY_SHARE) is refused
+
+
+@pytest.mark.parametrize(("passes", "waits"), [((1, 2), True), ((1, 9), False), ((3, 3), False)])
+def test_a_planned_move_adds_a_cluster_only_after_several_passes_in_a_row(
+    passes: tuple[int, int], waits: bool
+) -> None:
+    world = probed(fleet(), WEST, VerdictKind.HEALTHY, OK, OK)
+    found = world.verdicts[WEST]
+    votes = tuple(
+        replace(one, vote=Vote.UP, successes=count)
+        for one, count in zip(found.data.votes, passes, strict=True)
+    )
+    world.verdicts[WEST] = replace(found, data=replace(found.data, votes=votes))
+    planned = {"can_wait": True, "after_loss": False}
+    assert is_refused(world, (EAST,), (WEST,), {}, **planned) is waits
+    assert not is_refused(world, (EAST,), (WEST,), {}, can_wait=True)
+    assert not is_refused(world.judge(EAST, VerdictKind.DOWN), (EAST,), (WEST,), {}, **planned)
+
+
+@pytest.mark.parametrize(
+    ("withheld", "north_ready", "percents", "refused"),
+    [
+        (True, 12, {WEST: 50}, True),
+        (False, 12, {WEST: 50}, False),
+        (True, 12, {}, False),
+        (True, 4, {WEST: 50}, False),
+        (True, 12, {WEST: 50, NORTH: 60}, False),
+    ],
+)
+def test_clients_that_the_provider_has_moved_go_to_a_failing_standby_only_if_they_do_better_there(
+    withheld: bool, north_ready: int, percents: dict[str, int], refused: bool
+) -> None:
+    world = fleet().judge(EAST, VerdictKind.DOWN)
+    (shop,), held = world.applications, records(*map(address, THREE))
+    before, after = (
+        replace(held, weights=tuple(int(one != address(off)) for one in held.values)) for off in (WEST, EAST)
+    )
+    clients = clients_of(shop, {(ZONE, *before.key): before}, published_values(world.entries), THREE)
+    ready = {(NORTH, ref()): north_ready, (WEST, ref()): 9}
+    comparison = ServedShares(
+        application=shop,
+        clients=replace(clients, withheld={shop.dns[0]: frozenset({address(EAST)})} if withheld else {}),
+        needs={ref(): Need(demand=18, resting=dict.fromkeys(THREE, 6), follows_names=True)},
+        probes=LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono),
+        ready=ready,
+        ready_after=ready,
+        after_loss=True,
+        measured={name: Fraction(percents[name], 100) for name in THREE if name in percents},
+    )
+    assert (comparison.refusal([(ZONE, RecordChange(before=before, after=after))]) is not None) is refused

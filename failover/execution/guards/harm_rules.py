@@ -70,6 +70,7 @@ def harm_refusal(
             if not ready and name in application.clusters
             if situation.service_of(application.name, name, None).failure_for(ServiceReader.PLAN)
         },
+        measured=_measured_shares(application, situation) if reading.clients.withheld else {},
         ready_share=RECOVERED_READY_SHARE if over else MIN_READY_SHARE,
     ).refusal((change.zone, item) for item in change.changes)
     if refusal is None:
@@ -77,6 +78,15 @@ def harm_refusal(
     stale = "capacity-floor" not in plan.overrides and _is_out_of_date(refusal, application, run, situation)
     code = "stale-plan" if stale else refusal.code
     yield refuse(code, refusal.sentence, *refusal.evidence, application=application.name)
+
+
+def _measured_shares(application: Application, situation: GuardContext) -> dict[ClusterName, Fraction]:
+    return {
+        name: Fraction(found.share)
+        for name in application.clusters
+        if (found := situation.service_of(application.name, name, None).failure_for(ServiceReader.PLAN))
+        if found.share and found.recent and not found.passes_now
+    }
 
 
 def _is_out_of_date(refusal: Refusal, application: Application, run: Run, situation: GuardContext) -> bool:

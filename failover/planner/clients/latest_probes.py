@@ -4,7 +4,7 @@ from failover.model.ids import ClusterName, Subject
 from failover.model.observation import Outcome
 from failover.model.policy import Application, Fleet
 from failover.model.values import value_type
-from failover.model.verdict import Judgement, SignalState, Verdict, VerdictKind, VoteView
+from failover.model.verdict import Judgement, SignalState, Verdict, VerdictKind, Vote, VoteView
 
 FAILED_PROBES_MIN = 2
 """A single failed probe may be a lost packet."""
@@ -69,6 +69,17 @@ class LatestProbes:
         views = self.latest(self.judgement.of_cluster(cluster))
         latest = [view for view in views if view.failures < self.fleet.timing.fall]
         return bool(latest) and latest[-1].outcome is not Outcome.OK
+
+    def has_lately_failed(self, cluster: ClusterName, application: Application) -> bool:
+        """Whether several vantages vote up, but have had a failure among their last few probes of the cluster or the application."""
+        passes = min(self.fleet.timing.fall, self.fleet.timing.rise)
+        witnesses = {
+            view.vantage
+            for name in (None, application.name)
+            for view in self.latest(self.judgement.of(Subject(cluster=cluster, application=name)))
+            if view.vote is Vote.UP and view.successes < passes
+        }
+        return len(witnesses) >= FAILED_PROBES_MIN
 
     def is_reached(self, verdict: Verdict | None) -> bool | None:
         """Whether clients reach the verdict's cluster or application; None if the vantages do not tell."""

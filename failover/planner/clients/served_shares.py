@@ -39,6 +39,7 @@ class ServedShares:
     * `overrides`: the safety rules that a person has overridden.
     * `failing`: the share of requests that fail in the clusters which serve only some.
     * `failing_checks`: the clusters in which the application's requests were measured to fail.
+    * `measured`: the share of requests that fail lately by the application's checks.
     * `ready_share`: a cluster serves all its clients with this share of the replicas that they need.
     """
 
@@ -53,6 +54,7 @@ class ServedShares:
     overrides: Collection[str] = ()
     failing: Mapping[ClusterName, Fraction] = field(default_factory=dict)
     failing_checks: Collection[ClusterName] = ()
+    measured: Mapping[ClusterName, Fraction] = field(default_factory=dict)
     ready_share: Fraction = MIN_READY_SHARE
 
     def refusal(self, changes: Iterable[tuple[ZoneName, RecordChange]]) -> Refusal | None:
@@ -75,6 +77,7 @@ class ServedShares:
                 refusal := self._compare(label, before, after)
                 or self._refuse_secondary_removal(label, before, after)
                 or self._compare_as_observed(label, before, after)
+                or self._compare_with_failing_standby(label, before, after)
             ):
                 return refusal
         return None
@@ -94,6 +97,20 @@ class ServedShares:
         )
         cause = f"the DNS provider's health checks fail for {', '.join(serving)}"
         return found and replace(found, sentence=f"{found.sentence}; {cause}")
+
+    def _compare_with_failing_standby(self, label: str, before: Clients, after: Clients) -> Refusal | None:
+        """Compares again if the provider has already moved the clients, and a cluster joins that fails more requests than theirs."""
+        if not (self.measured and any(map(before.withheld.get, before.names))):
+            return None
+        had = before.observed.shares({})
+        worst = max((self.measured.get(name, 0) for name in had), default=1)
+        joining = after.shares({}).keys() - before.shares({}).keys()
+        failing = {name: share for name, share in self.measured.items() if name in joining and share > worst}
+        if not failing:
+            return None
+        return replace(self, failing={**self.failing, **failing})._compare(
+            label, before.observed, after.observed
+        )
 
     def _refuse_secondary_removal(self, label: str, before: Clients, after: Clients) -> Refusal | None:
         """Refuses to switch off a secondary that serves while the primary fails: the provider may have sent all clients there."""
@@ -123,12 +140,14 @@ class ServedShares:
         baseline = next((need.resting for need in self.needs.values()), {})
         had, gets = before.shares(baseline), after.shares(baseline)
         gaining = {name for name, share in gets.items() if share > had.get(name, 0)}
-        down = sorted(name for name in gaining if self._fails(name) or self._likely_fails(name))
-        surely = any(map(self._fails, down))
+        surely = {
+            name for name in gaining if self._fails(name) or (name not in had and self._is_unsteady(name))
+        }
+        down = sorted(surely.union(filter(self._likely_fails, gaining)))
         serving = gaining.difference(down).union(
             name
             for name in had.keys() - gaining
-            if name in self.failing or self._serves(name, unless_down=surely or name in gets)
+            if name in self.failing or self._serves(name, unless_down=bool(surely) or name in gets)
         )
         carried_before, carried = (
             self._servable_shares(before, self.ready),
@@ -138,6 +157,7 @@ class ServedShares:
         served = sum(gets.get(name, 0) * carried.get(name, 1) for name in serving)
         if served_before - served < CLEARLY_WORSE:
             return None
+        down = sorted({*down, *gaining.intersection(self.failing)})
         short = sorted(name for name in gaining.difference(down) if carried.get(name, 1) < 1)
         causes = [
             *([f"{', '.join(down)}, where probes fail"] if down else []),
@@ -170,6 +190,11 @@ class ServedShares:
                 )
             )
         )
+
+    def _is_unsteady(self, cluster: ClusterName) -> bool:
+        """A waiting step is checked again and again, so it would find a moment at which a lossy cluster's newest probe has passed."""
+        patient = self.can_wait and not self.after_loss and PROBE_OVERRIDES.isdisjoint(self.overrides)
+        return patient and self.probes.has_lately_failed(cluster, self.application)
 
     def _likely_fails(self, cluster: ClusterName) -> bool:
         """Clients that are known to fail do not wait for the vantages to agree about another cluster."""
