@@ -236,21 +236,24 @@ def test_a_return_counts_the_clients_of_an_evacuated_cluster(field: str, west: i
 
 
 @pytest.mark.parametrize(
-    ("count", "relapses", "passing_s", "expected"),
+    ("count", "usual", "relapses", "passing_s", "expected"),
     [
-        (1, 1, 800, "not-ready"),
-        (3, 1, 800, "recovered 100"),
-        (1, 0, 800, "recovered 100"),
-        (1, 1, 200, "recovered 100"),
+        (1, 1, 1, 800, "not-ready"),
+        (3, 3, 1, 800, "recovered 100"),
+        (3, 4, 1, 800, "not-ready"),
+        (4, 6, 1, 800, "recovered 100"),
+        (1, 4, 0, 800, "recovered 100"),
+        (1, 4, 1, 200, "recovered 100"),
     ],
 )
 def test_a_cluster_that_was_scaled_too_low_gets_one_try(
-    count: int, relapses: int, passing_s: int, expected: str
+    count: int, usual: int, relapses: int, passing_s: int, expected: str
 ) -> None:
     situation = fleet(passes(passing_s) | suspended(OUTLIER, 900, relapses=relapses))
     (web,) = situation.workloads
     scaled = WorkloadSupply(
         demand=8 + count,
+        usual={"north": usual},
         baseline={**web.baseline, "north": count},
         states={**web.states, "north": replace(web.states["north"], wanted=count, ready=count)},
     )

@@ -131,6 +131,7 @@ def _situation(context: Context, fleet: FleetView, application: Application) -> 
             baseline=need.resting,
             states={one: state for one in clusters if (state := fleet.real_state(one, ref))},
             replaced=not need.each,
+            usual=fleet.snapshot.usual.get((name, ref), {}),
         )
         for ref, need in needs.items()
     }

@@ -57,9 +57,10 @@ def _is_due(situation: AddressSituation, place: AddressPlace) -> bool:
 
 
 def _why_too_small(situation: AddressSituation, place: AddressPlace, standing: Suspension) -> str:
-    """Describes a cluster that relapsed under its clients, passed once they had left, and has far too few replicas for them.
+    """Describes a cluster that relapsed under its clients, passed once they had left, and has too few replicas for them.
 
-    Its baseline proves nothing then, because scaling a cluster down by hand lowers that too.
+    Too few are far below its share, or below both its share and its usual replicas. Its baseline proves nothing,
+    because scaling a cluster down by hand lowers that too.
     """
     passing = place.health.passing_since_mono
     if (
@@ -73,7 +74,8 @@ def _why_too_small(situation: AddressSituation, place: AddressPlace, standing: S
         return ""
     for one in situation.workloads:
         state, needed = one.states.get(place.cluster), place.usual_clients * one.demand
-        if state and not state.autoscaler and state.wanted < round(needed * MIN_READY_SHARE, 6):
+        least = max(round(needed * MIN_READY_SHARE, 6), min(round(needed), one.usual.get(place.cluster, 0)))
+        if state and not state.autoscaler and state.wanted < least:
             return (
                 f"it passes its checks only without clients, and {state.ref} is scaled to {state.wanted} there, "
                 f"while its share of the clients needs at least {round(needed)} replicas"

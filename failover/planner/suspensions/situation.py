@@ -58,6 +58,8 @@ class WorkloadSupply:
     states: Mapping[ClusterName, WorkloadState]
     replaced: bool = True
     """Lost replicas are started elsewhere, unlike those of replica mode `each`."""
+    usual: Mapping[ClusterName, int] = field(default_factory=dict)
+    """The replicas that have proved to carry each cluster's clients."""
 
     def ready(self, cluster: ClusterName) -> int:
         state = self.states.get(cluster)
