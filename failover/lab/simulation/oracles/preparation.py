@@ -8,7 +8,7 @@ an oracle, which watches the simulation's events for violations.
 from collections.abc import Sequence
 
 from failover.lab.simulation import trace
-from failover.lab.simulation.fleet import BOOKS
+from failover.lab.simulation.fleet import BOOKS, ZONE
 from failover.lab.simulation.world import PACE, SimulatedWorld
 from failover.model.ids import ClusterName
 from failover.model.journal import RunClosed, RunOpened
@@ -133,11 +133,22 @@ class PreparedForNothingGoes(Oracle):
             return
         self.checked += 1
         for name in sorted(self.standing.keys() - self.world.lost_runs):
+            if self._serves_redirected_clients(self.standing[name]):
+                continue
             self.violated(
                 self.world.mono,
                 f"the replicas that the pre-scaling run {name} added have not been removed, "
                 f"although the fleet has been stable for {calm_s:.0f} s",
             )
+
+    def _serves_redirected_clients(self, run: TrackedRun) -> bool:
+        """Whether the DNS provider's health checks still keep clients of the run's application from a cluster that serves."""
+        steered, failing = self.world.steered, self.world.zones[ZONE].failing_checks
+        return (
+            steered is not None
+            and steered.application in self._applications(run)
+            and any(one in failing for one in steered.clusters)
+        )
 
     def settled(self, typed: Sequence[str]) -> None:
         """Check pre-scaling runs that the controller forgot because its store was restored from an older backup.
