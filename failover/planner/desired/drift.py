@@ -12,7 +12,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from failover.model.endpoints import has_endpoint
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
@@ -20,7 +19,6 @@ from failover.model.policy import Application, Policy, WorkloadRef
 from failover.model.reasons import SUGGEST_COMMAND, WORKLOAD_MISSING
 from failover.model.snapshot import Snapshot
 from failover.model.text import join_abbreviated
-from failover.model.verdict import VerdictKind
 from failover.model.zones import DNSName
 from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.desired.difference import DriftItem
@@ -317,9 +315,7 @@ def _leftover_workload_drift(fleet: FleetView, application: Application) -> Iter
                 subject=f"{name}@{cluster}",
                 application=name,
                 sentence=f"the policy no longer places application {name} in cluster {cluster}, but the cluster still has its workloads",
-                command=f"failover prune {name} --cluster {cluster}"
-                if _may_prune(fleet, cluster)
-                else f"failover explain {name}",
+                command=f"failover prune {name} --cluster {cluster}",
             )
     for cluster in sorted({one for one, _ in fleet.snapshot.left_running} & fleet.entries.keys()):
         left = (one for one in application.workloads if (cluster, one.ref) in fleet.snapshot.left_running)
@@ -333,12 +329,6 @@ def _leftover_workload_drift(fleet: FleetView, application: Application) -> Iter
                 f"{join_abbreviated(refs)}. Once no DNS name points to that cluster, remove the workload with the tool that deploys it",
                 command=f"failover explain {name}",
             )
-
-
-def _may_prune(fleet: FleetView, cluster: ClusterName) -> bool:
-    """The safety rule `not-serving` refuses to prune a cluster whose health is bad or unknown."""
-    healthy = fleet.kind(cluster) in (VerdictKind.HEALTHY, VerdictKind.DEGRADED)
-    return healthy or not has_endpoint(fleet.policy.fleet, cluster)
 
 
 def _cron_job_drift(fleet: FleetView, application: Application) -> Iterator[DriftItem]:
