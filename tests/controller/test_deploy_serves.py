@@ -116,3 +116,29 @@ def test_a_version_that_changes_no_workload_must_serve_in_the_last_cluster(overr
         await fleet.stop()
 
     run_virtual(story())
+
+
+@pytest.mark.parametrize("serves_once_published", [True, False])
+def test_all_at_once_publishes_a_failing_version_and_then_checks_it(serves_once_published: bool) -> None:
+    async def story() -> None:
+        name = replace(policy().applications[0].dns[0], name="site.example.test.")
+        application = replace(site(CLUSTERS, Mode.AUTO, Writers.MANY), dns=(name,))
+        fleet = await a_told_fleet(applications=(application,))
+        user, runs = SiteFleet(fleet), fleet.controller.context.runs
+        (zone,) = fleet.zones.values()
+        await user.write()
+        await user.deploy()
+        whole = zone.current.record_sets[name.name, "A"]
+        zone.set_records(replace(whole, values=whole.values[:2]))
+        await fleet.clock.sleep(30)
+        await user.write(image=NEW)
+        run = (await user.command(verb="start", overrides=["soak"]))["run"]
+        fleet.paths.answers = {(SITE, one): Answer.SERVER_ERROR for one in CLUSTERS}
+        await fleet.until(lambda: zone.current.record_sets[name.name, "A"] == whole, seconds=90, step=1)
+        if serves_once_published:
+            fleet.paths.answers = {}
+        await fleet.until(lambda: runs[run].state.final, seconds=90, step=1)
+        assert runs[run].state is (RunState.DONE if serves_once_published else RunState.PARTIAL)
+        await fleet.stop()
+
+    run_virtual(story())

@@ -14,6 +14,7 @@ from failover.controller.state.context import Context
 from failover.execution.runs.serving_wait import GIVE_UP_AFTER_S, STRAY_S, Proof
 from failover.execution.runs.step_gate import wait_began
 from failover.health.service.evidence import outage_of
+from failover.model.cron_jobs import CronJobStep
 from failover.model.ids import ClusterName, RunId, StepId
 from failover.model.journal import Run, StepDone, StepFailed
 from failover.model.objects import ObjectRef, Progress, Readiness, object_of
@@ -137,9 +138,8 @@ class RolloutWaits:
         cluster = max(proofs, key=lambda name: proofs[name][0])
         why = f"the new version does not serve in {cluster} after {now - course.rolled_out_at:.0f} s: {proofs[cluster][1]}"
         if SOAK in run.plan.overrides:
-            is_last = not any(
-                step.id in one.needs for one in run.plan.steps
-            )  # so a failure holds nothing back
+            later = (one for one in run.plan.steps if step.id in one.needs)
+            is_last = all(isinstance(one, CronJobStep) for one in later)
             if is_last and Proof.HOPELESS in kinds:
                 return _failed(step, why)
             over = now - course.rolled_out_at >= GIVE_UP_AFTER_S + (STRAY_S if is_last else 0.0)

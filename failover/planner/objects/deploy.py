@@ -44,6 +44,7 @@ from failover.planner.objects.promotion import UNPROMOTED, held_until_promoted
 from failover.planner.objects.replica_steps import grow_steps, shrink_steps, wait_for_grown, watched_in
 from failover.planner.objects.rollout import (
     can_disrupt,
+    closing_waits,
     describe_waves,
     first_cluster,
     in_waves,
@@ -283,6 +284,8 @@ def _steps(
     made = (step for _, one in sorted(objects.items()) for step in one.steps)
     waits = {one.served for one in objects.values()}
     end: list[Step] = [*last, *records, *shrink] if records else [*shrink, *last]
+    passed = soaked.union(unseen if records else ())
+    end += closing_waits(fleet, application, watched, passed, ids((*soaks, *records, *shrink)))
     return link_webhook_waits((*made, *soaks, *grow, *ready, *end), waits), told
 
 

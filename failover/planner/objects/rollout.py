@@ -153,13 +153,14 @@ def last_waits(
     application: Application,
     watched: Mapping[ClusterName, WatchedObjects],
     needs: Mapping[ClusterName, Sequence[StepId]],
+    label: str = "rollout",
 ) -> tuple[WaitReadyStep, ...]:
     """Waits in each of these clusters until the touched objects are rolled out. `needs`: further steps that come first."""
     build = Builder(application=application.name)
     return tuple(
         replace(
             build.wait_ready(
-                f"rollout-{name}",
+                f"{label}-{name}",
                 [(cluster, ref, 0) for cluster, ref, _ in one.rolling],
                 phase=Phase.RELEASE,
                 needs=(*one.needs, *needs.get(name, ())),
@@ -171,6 +172,20 @@ def last_waits(
         for name, one in watched.items()
         if one.rolling or one.objects
     )
+
+
+def closing_waits(
+    fleet: FleetView,
+    application: Application,
+    watched: Mapping[ClusterName, WatchedObjects],
+    passed: Collection[ClusterName],
+    needs: Sequence[StepId],
+) -> tuple[WaitReadyStep, ...]:
+    """With `--all-at-once`, a failing check holds no change back. So the clusters whose waits were `passed` are checked at the end."""
+    if SOAK not in fleet.request.overrides:
+        return ()
+    due = {name: watched[name] for name in sorted(passed) if not fleet.kind(name).no_longer_serves}
+    return last_waits(application, due, dict.fromkeys(due, needs), "serves")
 
 
 def describe_waves(
