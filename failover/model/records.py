@@ -14,6 +14,7 @@ from typing import TypeAlias
 from failover.model.codec import later
 from failover.model.ids import ApplicationName, Epoch, ZoneName
 from failover.model.members import BaselineWeight, Member, Routing, Weight
+from failover.model.record_families import client_parts, has_uneven_families
 from failover.model.values import replace, value_type
 
 OwnedName: TypeAlias = tuple[ZoneName, ApplicationName, str, str]
@@ -137,6 +138,10 @@ class RecordSet:
         """The present weight of a value in a weighted set; 0 if it is not there."""
         return self.weights[self.values.index(value)] if value in self.values else 0
 
+    @property
+    def weights_by_value(self) -> dict[str, Weight]:
+        return dict(zip(self.values, self.weights, strict=False))
+
     def baseline_weight(self, value: str) -> Weight:
         """The weight that the owner gave a value."""
         return next((one.weight for one in self.resting if one.value == value), self.weight_of(value))
@@ -156,6 +161,8 @@ class RecordSet:
         Under latency routing, the shares are assumed to follow each value's `replicas`, or to be equal without those.
         """
         parts = {value: Fraction(self.weight_of(value) if self.weights else 1) for value in self.answered}
+        if has_uneven_families(self.members):
+            parts = client_parts(self.members, {value: self.weight_of(value) for value in parts})
         if self.routing is Routing.LATENCY and replicas and any(replicas.get(value) for value in parts):
             parts = {value: Fraction(replicas.get(value, 0)) for value in parts}
         whole = sum(parts.values())

@@ -10,6 +10,7 @@ from dataclasses import field
 from typing import NamedTuple
 
 from failover.dnszones.steering.baseline_txt import (
+    Memory,
     SavedBaseline,
     describe_invalid_txt,
     line_of,
@@ -95,10 +96,7 @@ def steered_set(
         if clusters or record.record_type == min(one.record_type for one in records):
             groups.setdefault(clusters[0] if clusters else _foreign_value(record), []).append(record)
     values = tuple(sorted(groups))
-    readings = {
-        value: [_record_state(one, line_of(memory, one.key, value), checks) for one in groups[value]]
-        for value in values
-    }
+    readings = {value: _member_states(value, groups[value], memory, checks) for value in values}
     found = RecordSet(
         name=name,
         record_type=RecordType.STEERED,
@@ -161,6 +159,25 @@ def _foreign_value(record: RoutingRecord) -> str:
         if record.identifier in ("", ",".join(record.targets))
         else f"{record.identifier} [{target}]"
     )
+
+
+def _member_states(
+    value: str, records: Sequence[RoutingRecord], memory: Memory, checks: HealthCheckIds
+) -> list[_RoutingRecordState]:
+    """A new weight that the A and AAAA records share is the owner's in both, even if failover had given it to one of them."""
+    lines = [line_of(memory, one.key, value) for one in records]
+    states = [_record_state(one, line, checks) for one, line in zip(records, lines, strict=True)]
+    edits = [
+        one.weight
+        for one, line in zip(records, lines, strict=True)
+        if line and one.routing is Routing.WEIGHTED and one.weight not in (0, line.resting, line.set_to)
+    ]
+    return [
+        one._replace(resting=replace(one.resting, weight=one.weight), overwritten=True)
+        if one.weight in edits
+        else one
+        for one in states
+    ]
 
 
 def _record_state(

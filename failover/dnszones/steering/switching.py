@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from failover.dnszones.steering.baseline_txt import Memory, SavedBaseline, line_of
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.model.members import MemberRecord, Routing, Weight
+from failover.model.record_families import record_weights
 from failover.model.records import RecordSet
 from failover.model.values import replace, value_type
 
@@ -40,6 +41,7 @@ def records_after_change(
         (own.record_type, own.identifier) for one in after.members if not one.foreign for own in one.records
     }
     lines = [line for key, line in memory.items() if key in present and key not in of_clusters]
+    weights = record_weights(after.members, after.weights_by_value)
     for member in (one for one in after.members if not one.foreign):
         remembered = baseline.get(member.value)
         for own in member.records:
@@ -50,7 +52,7 @@ def records_after_change(
             elif remembered is None:
                 found[key] = _with_weight_or_check(present[key], own.weight, own.check)
             else:
-                line = _baseline_line(own, after, after.weight_of(member.value), off_check)
+                line = _baseline_line(own, after, weights[member.value][own.record_type], off_check)
                 lines.append(replace(line, cluster=member.value))
                 found[key] = (
                     _with_weight_or_check(present[key], own.weight, line.set_to)
@@ -67,14 +69,11 @@ def _with_weight_or_check(record: RoutingRecord, weight: Weight, check: str) -> 
 
 
 def _baseline_line(own: MemberRecord, after: RecordSet, weight: Weight, off_check: str) -> SavedBaseline:
-    """The TXT line for a record. A restored weight is capped at the record's own baseline, because A and AAAA baselines may
-    differ.
-    """
+    """The TXT line for a record."""
     if after.routing is not Routing.WEIGHTED:
         return SavedBaseline(
             record_type=own.record_type, identifier=own.identifier, resting=own.check, set_to=off_check
         )
-    set_to = min(weight, own.weight) if own.weight else weight
     return SavedBaseline(
-        record_type=own.record_type, identifier=own.identifier, resting=own.weight, set_to=set_to
+        record_type=own.record_type, identifier=own.identifier, resting=own.weight, set_to=weight
     )

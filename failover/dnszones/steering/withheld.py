@@ -10,6 +10,7 @@ No API tells that for an alias, so the name servers are sampled. A record counts
 from collections.abc import Awaitable, Callable, Collection, Sequence
 
 from failover.model.members import Member, Routing
+from failover.model.record_families import record_weights
 from failover.model.records import RecordSet
 
 BATCHES = (8, 8, 16, 32, 64, 64, 64)
@@ -75,11 +76,8 @@ async def _missing_by_weight(held: RecordSet, ask: AskServers) -> set[str]:
 
 def _chances_to_miss(held: RecordSet, seen: Collection[str]) -> dict[str, float]:
     """For each value not `seen`: how likely one answer would lack it, if it were healthy."""
-    weights = {  # A and AAAA records may have different weights, and a stage scales both
-        one.value: held.weight_of(one.value)
-        * (one.records[0].weight / own if (own := held.baseline_weight(one.value)) else 1)
-        for one in held.members
-    }
+    records = record_weights(held.members, held.weights_by_value)
+    weights = {one.value: records[one.value].get(one.records[0].record_type, 0) for one in held.members}
     if not any(weights[value] for value in seen):  # the healthy records with weight 0 share the clients
         weights = dict.fromkeys(weights, 1)
     others = sum(weights[value] for value in seen)

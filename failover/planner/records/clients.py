@@ -17,6 +17,7 @@ from failover.model.ids import ClusterName, ZoneName
 from failover.model.members import Routing, Weight, WithheldValues
 from failover.model.policy import Application
 from failover.model.ratios import Exact, quotient, sum_of
+from failover.model.record_families import client_parts, has_uneven_families
 from failover.model.records import RecordChange, RecordSet, RecordType
 from failover.model.values import replace
 from failover.model.zones import DNSName, Publish
@@ -238,6 +239,9 @@ def _effective_weights(
 ) -> ClusterWeights:
     if held.routing is Routing.LATENCY and any(baseline.get(one) for one in weights):
         return {one: baseline.get(one, 0) for one in weights}
+    if has_uneven_families(held.members):  # the values of a steered name are cluster names
+        plain = {str(one): part if isinstance(part, int) else float(part) for one, part in weights.items()}
+        return {ClusterName(one): part for one, part in client_parts(held.members, plain).items()}
     return weights
 
 

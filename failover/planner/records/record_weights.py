@@ -12,6 +12,7 @@ from fractions import Fraction
 from failover.model.ids import ClusterName
 from failover.model.members import Routing, Weight
 from failover.model.policy import Application
+from failover.model.record_families import has_uneven_families, switched_off_weights
 from failover.model.records import FULL_WEIGHT, RecordSet, RecordType
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
@@ -68,6 +69,8 @@ def standby_weights(held: RecordSet, standbys: Collection[str]) -> dict[str, Wei
         return {
             one.value: one.records[0].weight for one in held.members if any(one.value in turn for turn in due)
         }
+    if has_uneven_families(held.members):
+        gone = max(switched_off_weights(held.members, held.weights_by_value).values())
     each = scaled_weight(gone, Fraction(1, len(standbys))) or 1
     return dict.fromkeys(standbys, min(each, max(WEIGHT_MAX, *map(held.baseline_weight, held.values))))
 

@@ -5,11 +5,9 @@ from collections.abc import Collection, Mapping
 from fractions import Fraction
 
 from failover.model.members import BaselineWeight, Weight
+from failover.model.record_families import WEIGHT_DIGITS
 from failover.model.records import FULL_WEIGHT, RecordSet
 from failover.model.values import replace
-
-WEIGHT_DIGITS = 6
-"""The number of decimal places in a fractional weight."""
 
 
 def with_weights(held: RecordSet, wanted: Mapping[str, Weight], new: Weight = FULL_WEIGHT) -> RecordSet:
