@@ -18,8 +18,10 @@ from failover.model.objects import (
     object_of,
 )
 from failover.model.plan import Plan, RunKind
+from failover.model.plan_request import PlanRequest
 from failover.model.steps import ObjectStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
+from failover.planner import plan
 from failover.planner.objects.comparison import without_unchanged_rows
 from tests.planner.fleet import NOW, REQUESTS, THREE, World, address, left_out, records, ref, state, totals
 
@@ -284,3 +286,15 @@ def test_a_stopped_single_writer_starts_where_its_volumes_are(home: str, written
         world.hold(name, stopped)
     world.releases = [release(written)]
     assert [(step.cluster, step.after) for step in deploy(world).scales] == [(home, 1)]
+
+
+def test_a_half_drained_cluster_that_has_lost_its_workload_keeps_its_baseline() -> None:
+    """The drain has added replacements, and has stopped before the application left."""
+    world = everywhere(3, 3, 3)
+    drain = world.plan(RunKind.DRAIN, "west", by_person=True)
+    world.finished(replace(drain, steps=tuple(one for one in drain.steps if one.phase is Phase.CAPACITY)))
+    world.hold("west", state(ref(), 0, exists=False))
+    world.objects["west"] = look("west")
+    request = PlanRequest(run_kind=RunKind.DEPLOY, domain=drain.domain, sources=(), by_person=True)
+    (part,) = plan(replace(world.snapshot, away=frozenset()), world.policy, request).applications
+    assert {row.cluster: row.own for row in part.placements} == dict.fromkeys(THREE, 3)

@@ -1,0 +1,65 @@
+"""A standby record inherits the weight that is switched off, so it stays off where that would overload it."""
+
+from dataclasses import replace
+
+import pytest
+
+from failover.model.ids import Domain, DomainKind
+from failover.model.members import BaselineWeight
+from failover.model.plan import Plan, RunKind
+from failover.model.policy import OnShortage
+from tests.planner.fleet import (
+    ZONE,
+    World,
+    address,
+    application,
+    dns,
+    entry,
+    placed,
+    records,
+    ref,
+    state,
+    verdict,
+    workload,
+)
+
+WEIGHTS = {"east": 200, "north": 10, "south": 10, "west": 0}
+
+
+def a_world() -> World:
+    name = replace(dns(clusters=tuple(WEIGHTS)), weighted=True)
+    workloads = (workload(clusters=placed(*WEIGHTS)),)
+    world = World(
+        applications=[application(workloads=workloads, dns=(name,), on_shortage=OnShortage.PARTIAL)],
+        entries=[entry(one) for one in WEIGHTS],
+        verdicts={one: verdict(one) for one in WEIGHTS},
+        record_sets=[replace(records(*map(address, WEIGHTS)), weights=tuple(WEIGHTS.values()))],
+    )
+    for cluster, count in zip(WEIGHTS, (4, 6, 6, 1), strict=True):
+        world.hold(cluster, state(ref(), count))
+    return world
+
+
+def weights_after(made: Plan) -> tuple[float, ...]:
+    return made.applications[0].records[0].after.weights
+
+
+@pytest.mark.parametrize(("standby", "weight"), [(1, 0), (16, 200)])
+def test_a_repair_raises_a_standby_again_only_if_it_can_serve(standby: int, weight: int) -> None:
+    world = a_world()
+    (owned,) = world.record_sets
+    world.finished(world.lose("east")).hold("west", state(ref(), standby))
+    reapplied = (
+        BaselineWeight(value=address(one), weight=WEIGHTS[one], overwritten=True) for one in ("east", "west")
+    )
+    world.record_sets = [replace(owned, resting=tuple(reapplied))]
+    made = world.plan(RunKind.REPAIR, domain=Domain(kind=DomainKind.ZONE, name=ZONE), members_only=True)
+    assert weights_after(made) == (0, 10, 10, weight)
+
+
+def test_a_failover_during_a_drain_gives_the_drained_weight_to_no_small_cluster() -> None:
+    world = a_world()
+    world.finished(world.plan(RunKind.DRAIN, "east", by_person=True, keep_running=True))
+    for cluster, held in list(world.inventories.items()):
+        world.hold(cluster, *held.workloads, room=0)
+    assert weights_after(world.lose("north")) == (0, 0, 10, 0)
