@@ -29,6 +29,19 @@ def test_withheld_records_warn_and_page_only_if_the_others_are_overloaded(record
 
 
 @virtual
+async def test_replicas_follow_redirected_clients_for_as_long_as_the_provider_redirects_them() -> None:
+    fleet = await a_steered_fleet(weighted(20, 10, 10), replicas=(6, 3, 3), prescales=True)
+    fleet.zone.unhealthy = {"west"}
+    await fleet.until(lambda: wanted(fleet) == [8, 4, 3], seconds=50, step=1)
+    await fleet.clock.sleep(660)
+    assert (wanted(fleet), told(fleet)[1]) == ([8, 4, 3], {"withheld": "warn"})
+    assert fleet.holds(weighted(20, 10, 10))
+    fleet.zone.unhealthy = set()
+    await fleet.until(lambda: wanted(fleet) == [6, 3, 3], seconds=660, step=5)
+    await fleet.stop()
+
+
+@virtual
 async def test_a_failback_keeps_the_replicas_to_which_the_provider_sends_all_clients() -> None:
     fleet = await a_steered_fleet(weighted(10, 10, 10))
     await run_by_hand(fleet, "drain", "north")

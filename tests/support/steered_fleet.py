@@ -8,6 +8,7 @@ from failover.dnszones.steering.routing_records import ALIAS_TTL_S, RoutingRecor
 from failover.lab.fakes.routed_name import RoutedName
 from failover.lab.fakes.zone import ZoneWorld
 from failover.lab.virtual import VirtualClock
+from failover.model.guard_settings import AddReplicas
 from failover.model.ids import ClusterName
 from failover.model.members import Routing, Weight
 from failover.model.policy import DataProbe, Mode, Policy
@@ -67,9 +68,12 @@ def steered_policy(
     regions: Sequence[str] = REGIONS,
     named: bool = False,
     max_replicas: int | None = None,
+    prescales: bool = False,
 ) -> Policy:
     """`regions`: where the application runs. `named`: `steer` names its members, and it has a probe. `max_replicas`: of north and south."""
     made = policy(mode=mode, timing=SLOW_PROBES)
+    if prescales:
+        made = replace(made, guards=replace(made.guards, add_replicas=AddReplicas.ON_SUSPICION))
     (shop,), (zone,) = made.applications, made.zones
     clusters = tuple(ClusterName(f"{region}-1") for region in regions)
     rules = tuple(

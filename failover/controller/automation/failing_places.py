@@ -1,11 +1,12 @@
 """Finds the clusters whose replicas of one application need replacements, by the application's service values.
 
-For every policy, that is a cluster in which the application is down. For an adaptive application it is also a dead endpoint, an
-outlier or a suspended address. If such an application fails partly in its only active cluster, a standby starts for comparison.
+For every policy, that is a cluster in which the application is down, or which the DNS provider withholds. For an adaptive
+application it is also a dead endpoint, an outlier or a suspended address. If such an application fails partly in its only active
+cluster, a standby starts for comparison.
 """
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from math import inf
 
 from failover.controller.state.context import Context
@@ -34,6 +35,8 @@ class ReplicaCall:
     suspended: bool = False
     trial_since: float | None = None
     """Set if a standby only starts for comparison: when the failure began."""
+    withheld: bool = False
+    """The sources pass their probes, but fail the DNS provider's health checks."""
 
 
 class FailingPlaces:
@@ -79,6 +82,14 @@ class FailingPlaces:
                 call = self._adaptive_call(application, places, suspended[application.name])
             if call.sources:
                 self._calls.append(call)
+        if self._on_suspicion and context.observed.withheld.values:
+            self._calls += self._withheld_calls(probes)
+
+    def _withheld_calls(self, probes: LatestProbes) -> Iterator[ReplicaCall]:
+        for application in (one for one in self._context.policy.applications if one.mode is Mode.AUTO):
+            withheld = self._context.observed.withheld.lasting_clusters(application)
+            if sources := tuple(sorted(one for one in withheld if probes.serves(one, application))):
+                yield ReplicaCall(application=application.name, sources=sources, withheld=True)
 
     def _suspects(self, probes: LatestProbes) -> set[ApplicationName]:
         context = self._context

@@ -36,6 +36,7 @@ from failover.model.steps import ObjectStep, ScaleStep
 from failover.model.verdict import Judgement, Verdict
 from failover.planner import end_prescaling
 from failover.planner import plan as make_plan
+from failover.planner.moves.redirected import plan_for_redirected
 from failover.planner.planning import combined_domain
 from failover.planner.steps.builder import WAIT_MARGIN_S
 
@@ -177,7 +178,10 @@ class ApplicationPreScaling(AutomationJob[tuple[ReplicaCall, ...]]):
             for one in due
             if one.application not in busy and (one.application, one.sources) not in under_way
         ]
-        return tuple(one for one in due if one.sources == due[0].sources) or None
+        return (
+            tuple(one for one in due if (one.sources, one.withheld) == (due[0].sources, due[0].withheld))
+            or None
+        )
 
     def _note_trials(self, calls: Sequence[ReplicaCall], now: float) -> None:
         """Note which standbys run for comparison, and begin the pause of those that were stopped."""
@@ -213,6 +217,9 @@ class ApplicationPreScaling(AutomationJob[tuple[ReplicaCall, ...]]):
             sources=sources,
             applications=() if all(probes.answers(one) is False for one in sources) else names,
         )
+        if calls[0].withheld:
+            plan = await context.ports.compute.run(plan_for_redirected, snapshot, context.policy, request)
+            return Proposal(plan=plan, snapshot=snapshot, cited=plan.reasons)
         plan = await context.ports.compute.run(make_plan, snapshot, context.policy, request)
         creating = {step.application for step in plan.steps if isinstance(step, ObjectStep)}
         busy = (

@@ -566,6 +566,7 @@ class Context:
             last_sent=self.changes.last_sent(now.mono),
             owned=self.journal.owned,
             readiness=readiness,
+            withheld=self.observed.withheld.values,
             service_of=self.services.of,
             single_by_volume=self.observed.single_by_volume(),
             owned_objects=self.ledger.owned,

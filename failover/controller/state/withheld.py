@@ -7,8 +7,10 @@ import asyncio
 from collections.abc import Mapping
 
 from failover.controller.ports import Ports
-from failover.model.ids import ZoneName
+from failover.model.dns_names import absolute_name
+from failover.model.ids import ClusterName, ZoneName
 from failover.model.members import WithheldValues
+from failover.model.policy import Application
 from failover.model.records import RecordSet, ZoneState
 
 SHARED_S = 5.0
@@ -34,6 +36,16 @@ class WithheldRecords:
         """The enabled values that have been withheld for a while."""
         now, found = self._ports.clock.now().mono, self._since.get((zone, held.name))
         return [one for one in held.answered if now - found.get(one, now) >= LASTING_S] if found else []
+
+    def lasting_clusters(self, application: Application) -> set[ClusterName]:
+        """The clusters that any of the application's DNS names has withheld for a while."""
+        return {
+            ClusterName(value)
+            for name in application.dns
+            if (asked := self._asked.get((name.zone, absolute_name(name.name))))
+            for value in self.lasting(name.zone, asked[1])
+            if value in name.clusters
+        }
 
     async def ask(self, zone: ZoneName, held: RecordSet) -> None:
         """Samples one DNS name, unless that was just done."""

@@ -10,6 +10,7 @@ from failover.execution.runs.displaced import RunSummary
 from failover.model.checks import CheckFinding
 from failover.model.deletion import Deletion
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, Epoch
+from failover.model.members import WithheldValues
 from failover.model.objects import ObjectRef, OwnedObject
 from failover.model.policy import Policy, Workload, WorkloadRef
 from failover.model.records import OwnedName
@@ -88,6 +89,7 @@ class GuardContext:
     deletions: Mapping[ApplicationName, Deletion] = field(default_factory=dict)
     databases: Mapping[DatabaseName, DatabaseState] = field(default_factory=dict)
     suspensions: Suspensions = field(default_factory=dict)
+    withheld: WithheldValues = field(default_factory=dict)
 
     def has_single_writer(self, workload: Workload) -> bool:
         """Whether two replicas of it must never run at once."""

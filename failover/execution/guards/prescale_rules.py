@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
+from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName
 from failover.model.plan import Plan
 from failover.model.policy import Application
@@ -22,7 +23,7 @@ def prescales_applications(plan: Plan) -> bool:
 
 
 def needless_prescaling_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """Refuses to pre-scale for a cluster in which none of the plan's applications fails or is suspended."""
+    """Refuses to pre-scale for a cluster in which none of the plan's applications fails, is suspended or is withheld by DNS."""
     applications = [one for one in situation.policy.applications if one.name in plan.changed]
     for cluster in plan.sources:
         if not any(_may_be_replaced(one, cluster, situation) for one in applications):
@@ -33,6 +34,10 @@ def needless_prescaling_refusals(plan: Plan, situation: GuardContext) -> Iterato
 
 
 def _may_be_replaced(application: Application, cluster: ClusterName, situation: GuardContext) -> bool:
+    if any(
+        cluster in situation.withheld.get((one.zone, absolute_name(one.name)), ()) for one in application.dns
+    ):
+        return True
     value = situation.service_of(application.name, cluster, None)
     if why_not_adaptive(application, situation.single_by_volume):
         return value.failure_for(ServiceReader.PRESCALING) is not None
