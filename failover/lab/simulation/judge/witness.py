@@ -257,11 +257,19 @@ class Witness:
             # A page cannot begin to close before the operator has repaired its cause. Only the first repair counts.
             pages_until = (repaired_at or began) + PATIENCE_S
             until = pages_until if "endless-page" in wrong else began + DETECTION_S + 2 * SECONDS_LATE_S
+            if wrong == {"differs-in-the-end"} and self._is_rebalancing():
+                until = began + PATIENCE_S
             if not wrong or world.mono > until:
                 return
             if await follow_status(world, lambda: True) and repaired_at is None:
                 repaired_at = world.mono
             await world.clock.sleep(RETRY_S)
+
+    def _is_rebalancing(self) -> bool:
+        """Whether a rebalancing is under way, as at a time window's end. Its old replicas run until the new ones are ready."""
+        return any(
+            one.plan.run_kind is RunKind.REBALANCE and not one.closed for one in self._runs.by_id.values()
+        )
 
     def _set_by_others(self) -> frozenset[tuple[str, str, int]]:
         """Return (workload, cluster, replica count) for each scaling by anyone other than `failover` and the autoscalers."""
