@@ -207,16 +207,22 @@ def stale_open_pages(world: SimulatedWorld) -> list[tuple[str, str]]:
 
 
 async def wait_for_receivers(world: SimulatedWorld) -> None:
-    """Wait until the controller has resolved ended alerts and delivered queued messages."""
-    began = world.mono
-    while world.policy.notifiers and world.mono - began < PATIENCE_S:
+    """Wait until the controller has resolved ended alerts and delivered queued messages.
+
+    The time for a page counts from when its condition first ends, which may be during this wait.
+    """
+    began, stale_since = world.mono, dict[tuple[str, str], float]()
+    while world.policy.notifiers:
+        stale = [stale_since.setdefault(page, world.mono) for page in stale_open_pages(world)]
+        if world.mono - min(stale, default=began) >= PATIENCE_S:
+            return
         process = world.acting
         rows = (
             process.controller.notifications.rows()
             if process is not None and process.controller is not None
             else []
         )
-        if not stale_open_pages(world) and not any(
+        if not stale and not any(
             one["waiting"] for one in rows if one["name"] != PAGER or one["trouble"] != "refused"
         ):
             return
