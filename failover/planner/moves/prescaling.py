@@ -17,6 +17,7 @@ from failover.model.snapshot import Snapshot
 from failover.model.steps import Phase, ScaleStep, Step
 from failover.model.text import join_abbreviated
 from failover.model.verdict import VerdictKind
+from failover.planner.clients.needs import clients_in
 from failover.planner.failback.failback import ApplicationFailback
 from failover.planner.failback.rows import capacity_of, placement_rows
 from failover.planner.failback.shared_capacity import with_shed_replicas_back
@@ -168,6 +169,7 @@ def _plan_scale_down(fleet: FleetView, application: Application, *, drilled: boo
     targets = shrink_targets(
         fleet, application, grow_targets(fleet, application, FleetCapacity(fleet)), published, published
     )
+    _keep_serving_standbys(fleet, application, targets, published)
     cause = "a drill" if drilled else "an outage that was not confirmed"
     for target in (
         targets.values() if drilled else ()
@@ -214,6 +216,17 @@ def _plan_scale_down(fleet: FleetView, application: Application, *, drilled: boo
         targets=targets,
         withheld=frozenset(),
     )
+
+
+def _keep_serving_standbys(
+    fleet: FleetView, application: Application, targets: Targets, published: Collection[ClusterName]
+) -> None:
+    """A standby that is still in DNS keeps its replicas, because this plan moves no clients. A `sync` does both."""
+    clients = clients_in(fleet, application)
+    usual = {name for one in targets.values() for name in clients.baseline_shares(one.replicas.resting)}
+    for target in targets.values() if clients.known else ():
+        for name in target.goal.keys() & set(published) - usual:
+            target.goal[name] = max(target.goal[name], target.replicas.at(name).current)
 
 
 def _refuse_if_still_needed(
