@@ -11,6 +11,8 @@ from failover.supervision import cancel_and_wait, start_task
 SHARED_S = 1.5
 """How long after it was sent a probe counts as fresh."""
 AHEAD_EVERY_S = 1.0
+QUICK_S = 0.1
+"""A probe that fails this quickly costs no time to repeat, so its result is shared for only this long."""
 
 
 @dataclass(slots=True)
@@ -18,6 +20,7 @@ class _SentProbe:
     sent_mono: float
     task: asyncio.Task[None] = field(init=False)
     outcome: Outcome = Outcome.TIMEOUT
+    failed_quickly: bool = False
 
 
 class OwnProbes:
@@ -35,7 +38,7 @@ class OwnProbes:
 
     async def passes(self, subject: Subject, within_s: float) -> bool | None:
         """Whether a fresh probe passes in time. None if the subject has no probe, or the controller cannot send it."""
-        fresh = self._fresh(subject) or [self._send(subject)]
+        fresh = [one for one in self._fresh(subject) if not self._is_outdated(one)] or [self._send(subject)]
         left_s = fresh[0].sent_mono + within_s - self._context.now().mono
         if left_s > 0 and not fresh[0].task.done():
             await asyncio.wait([fresh[0].task], timeout=left_s)
@@ -45,6 +48,9 @@ class OwnProbes:
     async def stop(self) -> None:
         await cancel_and_wait(*(one.task for sent in self._sent.values() for one in sent))
         self._sent.clear()
+
+    def _is_outdated(self, sent: _SentProbe) -> bool:
+        return sent.failed_quickly and self._context.now().mono - sent.sent_mono > QUICK_S
 
     def _fresh(self, subject: Subject) -> list[_SentProbe]:
         since = self._context.now().mono - SHARED_S
@@ -59,6 +65,9 @@ class OwnProbes:
         async def probe() -> None:
             sent.outcome = (
                 (await context.ports.prober.probe(definition)).outcome if definition else Outcome.LOCAL
+            )
+            sent.failed_quickly = (
+                sent.outcome.counts_as_failure and context.now().mono - sent.sent_mono < QUICK_S
             )
 
         sent.task = start_task(probe, context.report_defect)
