@@ -18,6 +18,7 @@ def has_uneven_families(members: Sequence[Member]) -> bool:
         one.records[0].weight != one.records[-1].weight
         and one.records[0].record_type != one.records[-1].record_type
         for one in members
+        if one.records
     )
 
 
