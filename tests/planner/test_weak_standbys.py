@@ -5,9 +5,11 @@ from dataclasses import replace
 import pytest
 
 from failover.model.ids import Domain, DomainKind
+from failover.model.inventory import Demand
 from failover.model.members import BaselineWeight
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage
+from failover.model.verdict import VerdictKind
 from tests.planner.fleet import (
     ZONE,
     World,
@@ -22,6 +24,7 @@ from tests.planner.fleet import (
     verdict,
     workload,
 )
+from tests.planner.test_worse_off import OK, VANTAGES, probed
 
 WEIGHTS = {"east": 200, "north": 10, "south": 10, "west": 0}
 
@@ -63,3 +66,21 @@ def test_a_failover_during_a_drain_gives_the_drained_weight_to_no_small_cluster(
     for cluster, held in list(world.inventories.items()):
         world.hold(cluster, *held.workloads, room=0)
     assert weights_after(world.lose("north")) == (0, 0, 10, 0)
+
+
+@pytest.mark.parametrize(("north", "repairs"), [(4, False), (16, True)])
+def test_a_repair_takes_clients_from_a_cluster_that_has_just_returned_only_without_an_overload(
+    north: int, repairs: bool
+) -> None:
+    world = a_world()
+    world.vantages = VANTAGES
+    owned = replace(world.record_sets[0], weights=(200, 100, 10, 10))
+    world.record_sets = [owned]
+    world.finished(world.lose("east")).hold("north", state(ref(), north)).hold("south", state(ref(), 16))
+    world.record_sets = [
+        replace(owned, resting=(BaselineWeight(value=address("east"), weight=200, overwritten=True),))
+    ]
+    world.demands = [Demand(application=world.applications[0].name, workload=ref(), replicas=17)]
+    probed(world, "east", VerdictKind.UNKNOWN, OK, OK)
+    made = world.plan(RunKind.REPAIR, domain=Domain(kind=DomainKind.ZONE, name=ZONE), members_only=True)
+    assert bool(made.steps) is repairs

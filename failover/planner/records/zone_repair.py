@@ -256,7 +256,13 @@ def _may_switch_off(
 
     def overloads(workload: Workload) -> bool:
         clients, need = clients_in(fleet, application), need_of(fleet, application, workload)
-        states = {one: fleet.state(one, workload.ref) for one in (*staying, *leaving) if fleet.credited(one)}
+        # A cluster that has just returned serves clients long before its verdict says so.
+        serving = (
+            one
+            for one in (*staying, *leaving)
+            if fleet.credited(one) or fleet.probes.serves(one, application)
+        )
+        states = {one: fleet.state(one, workload.ref) for one in serving}
         ready = {one: state.ready for one, state in states.items() if state is not None}
         if not all(ready.get(one) for one in leaving):
             return False
