@@ -27,6 +27,7 @@ from failover.controller.runs.record_comparison import (
 from failover.controller.runs.record_readiness import AddressReadiness
 from failover.controller.runs.record_turns import RecordTurns
 from failover.controller.runs.send import Effect
+from failover.controller.runs.standby_errors import StandbyErrors
 from failover.controller.runs.target_checks import PAUSE_S, TargetChecks
 from failover.controller.state.backoff import Retries
 from failover.controller.state.context import Context
@@ -79,6 +80,7 @@ class RecordSteps:
         self._retries = Retries()
         self._reader, self._turns = reader, RecordTurns()
         self._address_readiness = AddressReadiness(context, reader)
+        self._standby_errors = StandbyErrors(context)
         self._lags: dict[tuple[RunId, StepId], dict[str, float]] = {}
 
     async def round(self, run: Run, actions: Sequence[Attempt | ReadBack | Observe]) -> None:
@@ -268,7 +270,12 @@ class RecordSteps:
             applications = (one for one in self._context.policy.applications if one.name == step.application)
             holds = removes and any(waits_for_floor(run.plan, one) for one in applications)
             asked = holds or may_harm(run.plan, step.changes, self._context.guard_context())
-            return self._reader.as_last_read(run, step.application) if asked else NO_READINESS
+            if not asked:
+                return NO_READINESS
+            reading = self._reader.as_last_read(run, step.application)
+            if removes and not (reading.clients and reading.clients.withheld):
+                return reading  # clients at a dead address wait for no measurement
+            return replace(reading, errors=await self._standby_errors.before(step))
         if not removes and (not run.plan.sources or run.plan.run_kind is RunKind.FAILBACK):
             return self._reader.as_last_read(run, step.application)
         return replace(await self._reader.before_removal(run, [step]), good_until=float("inf"))

@@ -5,6 +5,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
+from fractions import Fraction
 
 from failover.execution.runs.displaced import RunSummary
 from failover.model.checks import CheckFinding
@@ -45,6 +46,8 @@ class ReadinessSnapshot:
     """The demand of each workload, except single writers."""
     last_ready: Mapping[tuple[ClusterName, WorkloadRef], int] = field(default_factory=dict)
     """Ready replicas by the latest inventories, also in the clusters that lose clients."""
+    errors: Mapping[ClusterName, Fraction] = field(default_factory=dict)
+    """The share of the controller's own requests that fail in the clusters which a DNS change adds."""
 
 
 NO_READINESS = ReadinessSnapshot({})

@@ -70,7 +70,9 @@ def harm_refusal(
             if not ready and name in application.clusters
             if situation.service_of(application.name, name, None).failure_for(ServiceReader.PLAN)
         },
-        measured=_measured_shares(application, situation) if reading.clients.withheld else {},
+        measured=_measured_shares(application, situation)
+        if reading.clients.withheld or reading.errors
+        else {},
         ready_share=RECOVERED_READY_SHARE if over else MIN_READY_SHARE,
     ).refusal((change.zone, item) for item in change.changes)
     if refusal is None:
@@ -81,11 +83,16 @@ def harm_refusal(
 
 
 def _measured_shares(application: Application, situation: GuardContext) -> dict[ClusterName, Fraction]:
-    return {
-        name: Fraction(found.share)
+    """The failing share of each cluster's requests, by the controller's own requests or else the vantages' checks."""
+    failures = {
+        name: found
         for name in application.clusters
         if (found := situation.service_of(application.name, name, None).failure_for(ServiceReader.PLAN))
-        if found.share and found.recent and not found.passes_now
+        if found.recent and not found.passes_now
+    }
+    return {
+        **{name: Fraction(one.share) for name, one in failures.items() if one.share},
+        **situation.readiness.errors,
     }
 
 

@@ -21,6 +21,8 @@ from failover.planner.records.clients import Clients
 
 CLEARLY_WORSE = Fraction(1, 100)
 """A change is refused if at least this additional share of clients would fail."""
+MORE_ERRORS = Fraction(3, 2)
+"""Below this ratio, two clusters may have the same fault."""
 PROBE_OVERRIDES = frozenset({"dead-endpoint", "not-healthy"})
 """A person who overrides one of these rules says that a cluster serves although its probes fail."""
 
@@ -99,17 +101,17 @@ class ServedShares:
         return found and replace(found, sentence=f"{found.sentence}; {cause}")
 
     def _compare_with_failing_standby(self, label: str, before: Clients, after: Clients) -> Refusal | None:
-        """Compares again if the provider has already moved the clients, and a cluster joins that fails more requests than theirs."""
-        if not (self.measured and any(map(before.withheld.get, before.names))):
+        """Compares again if a cluster joins that fails more requests than those where the clients are by now."""
+        if not self.measured:
             return None
         had = before.observed.shares({})
         worst = max((self.measured.get(name, 0) for name in had), default=1)
         joining = after.shares({}).keys() - before.shares({}).keys()
-        failing = {name: share for name, share in self.measured.items() if name in joining and share > worst}
+        failing = [name for name in joining if self.measured.get(name, 0) > MORE_ERRORS * worst]
         if not failing:
             return None
-        return replace(self, failing={**self.failing, **failing})._compare(
-            label, before.observed, after.observed
+        return replace(self, ready_share=MIN_READY_SHARE)._compare(
+            label, before.observed, after.observed, failing
         )
 
     def _refuse_secondary_removal(self, label: str, before: Clients, after: Clients) -> Refusal | None:
@@ -131,11 +133,14 @@ class ServedShares:
             overridable=True,
         )
 
-    def _compare(self, label: str, before: Clients, after: Clients) -> Refusal | None:
+    def _compare(
+        self, label: str, before: Clients, after: Clients, lossy: Collection[ClusterName] = ()
+    ) -> Refusal | None:
         """Return a refusal if there is evidence that clearly fewer clients would be served.
 
         A cluster that leaves the name counts as serving only if probes show that. A cluster that gains clients counts as serving
         unless probes fail. Clients never move from an unobserved or disputed cluster to a failing one.
+        `lossy` clusters fail their `measured` share while idle, so an overload comes on top.
         """
         baseline = next((need.resting for need in self.needs.values()), {})
         had, gets = before.shares(baseline), after.shares(baseline)
@@ -153,11 +158,12 @@ class ServedShares:
             self._servable_shares(before, self.ready),
             self._servable_shares(after, self.ready_after),
         )
+        carried |= {name: carried.get(name, 1) * (1 - self.measured[name]) for name in lossy}
         served_before = sum(had.get(name, 0) * carried_before.get(name, 1) for name in serving)
         served = sum(gets.get(name, 0) * carried.get(name, 1) for name in serving)
         if served_before - served < CLEARLY_WORSE:
             return None
-        down = sorted({*down, *gaining.intersection(self.failing)})
+        down = sorted({*down, *lossy})
         short = sorted(name for name in gaining.difference(down) if carried.get(name, 1) < 1)
         causes = [
             *([f"{', '.join(down)}, where probes fail"] if down else []),
