@@ -5,6 +5,7 @@ import pytest
 from failover.controller.status.unserved import has_just_returned
 from failover.model.observation import Outcome
 from failover.model.verdict import VerdictKind
+from failover.planner.clients.latest_probes import LatestProbes
 
 from .world import BALANCED, D, World, fleet_policy
 
@@ -69,6 +70,20 @@ def test_one_success_counts_as_a_return_for_one_probe_interval() -> None:
     assert has_just_returned(verdict, BALANCED, world.now())
     world.sleep(BALANCED.interval_s + 1)
     assert not has_just_returned(verdict, BALANCED, world.now())
+
+
+def test_a_cluster_is_returning_only_during_its_first_passed_probes() -> None:
+    world = about_to_be_confirmed()
+
+    def is_returning() -> bool:
+        probes = LatestProbes(judgement=world.judgement, fleet=world.policy.fleet, now_mono=world.now().mono)
+        return probes.is_returning(world.verdict("north-1").subject.cluster)
+
+    assert not is_returning()
+    south_reaches_the_cluster(world)
+    assert is_returning()
+    world.see(Outcome.OK, region="north")
+    world.until(lambda _: not is_returning(), seconds=4 * BALANCED.interval_s)
 
 
 def test_a_vantage_that_falls_silent_is_no_return() -> None:

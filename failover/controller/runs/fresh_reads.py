@@ -108,9 +108,12 @@ class FreshReads:
         ]
 
     async def _has_recovered(self, cluster: ClusterName, application: Application) -> bool:
-        """Whether the controller's probes pass. From inside the cluster's region, that says nothing about clients."""
+        """Whether the controller's probes pass. From inside the cluster's region, that says little about clients, so it counts
+        only while some cluster is returning: outages with one cause end together.
+        """
         fleet, own = self._context.policy.fleet, self._context.own_vantage()
-        if any(one.name == own and one.region == fleet.region_of.get(cluster) for one in fleet.vantages):
+        inside = any(one.name == own and one.region == fleet.region_of.get(cluster) for one in fleet.vantages)
+        if inside and not any(map(self._latest().is_returning, application.clusters)):
             return False
         whole = await self._own.passes(Subject(cluster=cluster), RECOVERY_MAX_S)
         if whole is False:

@@ -61,6 +61,13 @@ class LatestProbes:
         verdict = self.judgement.of_cluster(cluster)
         return verdict is not None and verdict.kind is VerdictKind.UNKNOWN and not self.latest(verdict)
 
+    def is_returning(self, cluster: ClusterName) -> bool:
+        """Whether the cluster has no verdict, and a vantage has only just begun to reach it."""
+        verdict = self.judgement.of_cluster(cluster)
+        if verdict is None or verdict.kind is not VerdictKind.UNKNOWN:
+            return False
+        return any(view.vote is not Vote.UP and view.successes in (1, 2) for view in self.latest(verdict))
+
     def has_just_failed(self, cluster: ClusterName) -> bool:
         """Whether the newest probe of the cluster has failed. The next one tells an outage from a lost packet.
 
