@@ -273,12 +273,18 @@ class PreScalingCleanup(AutomationJob[UnneededReplicas]):
             name: at for name, at in self._needed_at.items() if name in history.preparations
         }
         if history.preparations:
-            calling = (one.application for one in self._places.calls() if one.trial_since is None)
+            calling = (one.application for one in self._places.calls() if not self._is_undecided_trial(one))
             suspended = (one.application for one in history.suspensions.values() if one.active)
             self._needed_at |= dict.fromkeys((*calling, *suspended), now)
         for entry in self.context.policy.fleet.clusters:
             if _calls_for_replicas(judgement.of_cluster(entry.name)) or entry.name not in self._failing_at:
                 self._failing_at[entry.name] = now
+
+    def _is_undecided_trial(self, call: ReplicaCall) -> bool:
+        """Whether a standby only runs for comparison, and has not done better so far."""
+        return call.trial_since is not None and not any(
+            self._places.adaptive_values()[call.application][one].outlier for one in call.sources
+        )
 
     def ended(self) -> Iterator[tuple[str, Entry]]:
         """Yield abort requests for unfinished pre-scaling runs with a source cluster that no longer fails."""
