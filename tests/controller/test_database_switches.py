@@ -232,6 +232,25 @@ def test_a_demotion_is_undone_if_the_target_is_lost_before_its_promotion(fault: 
     play(story, database_policy())
 
 
+@pytest.mark.parametrize("crashes", [False, True])
+def test_a_demotion_is_undone_once_if_the_target_stops_replaying(*, crashes: bool) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        run = (await fleet.ask("start", "drain", "north"))["run"]
+        await fleet.until(lambda: fleet.orders.changes, seconds=120, step=0.01)
+        fleet.faults(SOUTH).paused = True
+        if crashes:
+            await fleet.until(lambda: len(fleet.orders.changes) == 2, seconds=180, step=0.01)
+            await fleet.crash()
+            controller = fleet.boot()
+            await fleet.until(lambda: controller.acting, seconds=60)
+        assert (await fleet.finish(run)).state is RunState.PARTIAL
+        changes = [(one.action, one.cluster) for one in fleet.orders.changes]
+        assert changes == [("demote", NORTH), ("promote", NORTH)]
+        assert (fleet.orders.writers(), fleet.published(), fleet.orders.lost(NORTH)) == ([NORTH], [NORTH], [])
+
+    play(story, database_policy())
+
+
 def test_a_demotion_stands_once_the_promotion_was_sent() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fleet.faults(SOUTH).lose_answers = 1

@@ -62,3 +62,11 @@ def test_an_http_probe_without_a_port_gets_a_warning(tmp_path: Path, probe: obje
 def test_a_misplaced_standby_points_to_workloads(tmp_path: Path) -> None:
     with pytest.raises(PolicyError, match="`workloads`"):
         warnings_of(tmp_path, standby=1)
+
+
+@pytest.mark.parametrize(("spec", "waits"), [({}, False), ({"resumeCronJobs": "when-suspended"}, True)])
+def test_cron_jobs_await_their_suspension_only_on_request(
+    tmp_path: Path, spec: dict[str, object], waits: bool
+) -> None:
+    assert "resumeCronJobs" not in warnings_of(tmp_path, **spec)
+    assert load(tmp_path).policy.application("web").cron_jobs_await_suspension is waits
