@@ -7,9 +7,11 @@ from typing import Any
 import pytest
 
 from failover.controller.schedule.calendar import REPEAT_S
+from failover.controller.status.published import published_clusters
 from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import run_virtual
 from failover.model.ids import DomainKind
+from failover.model.records import RecordSet, RecordType
 from failover.model.schedule import JobKind
 from failover.status.conditions import conditions_of
 from tests.cli.statuses import RUN, at, healthy_fleet, lose, run
@@ -20,7 +22,7 @@ from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 from tests.controller.test_standby_takeover import a_standby, dies
 from tests.paging.test_replicas import SHOP, a_fleet_with_a_writer
 from tests.status.test_causes import fail, served
-from tests.support.policies import SLOW_PROBES
+from tests.support.policies import NAME, SLOW_PROBES, policy
 
 Row = dict[str, Any]
 
@@ -287,3 +289,12 @@ def test_votes_that_partial_errors_split_leave_the_page_to_the_clients_minute(
     alert = {"code": "path-problem", "subject": "west-1", "sentence": "they disagree", "page": True}
     status["alerts"] = [alert, *[alert | {"code": "degraded", "page": False}] * lossy]
     assert pages(status) - {"clients-fail"} == (set() if lossy and measured else {"path-problem"})
+
+
+def test_a_delisted_cluster_with_all_the_clients_can_show_that_they_are_served() -> None:
+    (shop,) = policy().applications
+    delisted = replace(shop, dns=(replace(shop.dns[0], clusters=shop.clusters[1:]),))
+    held = RecordSet(name=NAME, record_type=RecordType.A, ttl=5, values=("198.51.100.11",))
+    assert published_clusters(replace(policy(), applications=(delisted,)), [held], {}) == {
+        "shop": {"north-1"}
+    }

@@ -26,7 +26,8 @@ def published_clusters(
     """Returns the clusters to which each application's DNS names point.
 
     Uses what runs wrote last (`desired`), or else the zone. Weights that a record's owner sets always come from the zone. If
-    neither source is available, all clusters of the DNS name count.
+    neither source is available, all clusters of the DNS name count. Clusters that a name does not list count if they have all
+    its clients.
     """
     written = {item.key: item for item in desired}
     values = published_values(policy.fleet.clusters)
@@ -49,9 +50,12 @@ def _published(
             found.update(name.clusters)
         elif held is not None:
             given = {canonical_value(name.record_type, value) for value in held.answered}
-            found.update(
-                item for item in name.clusters if given.intersection(values.get((name.record_type, item), ()))
-            )
+            for among in (name.clusters, application.clusters):
+                if answered := [
+                    one for one in among if given.intersection(values.get((name.record_type, one), ()))
+                ]:
+                    found.update(answered)
+                    break
     return frozenset(found)
 
 
