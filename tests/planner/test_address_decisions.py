@@ -201,6 +201,19 @@ def test_an_overloaded_survivor_stays_until_its_errors_have_faded(share: float) 
     assert decided(replace(relieved, now=replace(NOW, mono=120)), "south", known).endswith(" 0")
 
 
+@pytest.mark.parametrize(
+    ("dead_s", "ready", "expected"), [(40, 12, "dead 0"), (20, 12, "overloaded"), (40, 8, "overloaded")]
+)
+def test_a_cluster_that_died_before_it_took_over_leaves_once_it_is_replaced(
+    dead_s: float, ready: int, expected: str
+) -> None:
+    """South has had errors for 90 s, and the clients of north for 30 s."""
+    south = fails(1, 90)
+    found = replace(south["health"].failures[0], since_mono=-dead_s)
+    south["health"] = replace(south["health"], failures=(found,))
+    assert decided(fleet(DEAD_OUT, south, ready=(0, 4, ready)), "south") == expected
+
+
 def test_a_second_lost_cluster_is_not_taken_for_overloaded() -> None:
     assert decided(fleet(DEAD_OUT, fails(1) | {"lost": True}, ready=(0, 4, 12)), "south") == "dead 0"
 

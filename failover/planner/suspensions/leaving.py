@@ -89,9 +89,10 @@ def _may_be_overloaded(
     if any(began_s < age_s < situation.watch_s for age_s in ages_s.values()):
         return True
     out = [one.cluster for one in situation.places if one.usual_clients and not one.clients]
-    if out and not finding.dead and all(ages_s.get(one, began_s) < began_s for one in out):
-        return False  # it failed before their clients came
-    if situation.now.mono - start.overloaded_mono < situation.ttl_s + FADING_S:
+    if finding.dead:  # earlier errors do not explain a collapse
+        began_s = 0.0 if finding.since_mono is None else situation.now.mono - finding.since_mono
+    failed_first = bool(out) and all(ages_s.get(one, began_s) < began_s for one in out)
+    if not failed_first and situation.now.mono - start.overloaded_mono < situation.ttl_s + FADING_S:
         return True
     return finding.dead and has_taken_over(place) and bool(short_workloads(situation, place))
 
