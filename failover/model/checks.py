@@ -127,6 +127,8 @@ class CheckScope:
     """It may scale to zero, so it gets its own probe, but no `GET /` and no burst."""
     awaited: frozenset[ClusterName] = frozenset()
     """The clusters to which clients may return automatically, once enough checks have passed."""
+    unlisted: frozenset[ClusterName] = frozenset()
+    """The clusters of its placement that none of its DNS names lists, and that get no checks."""
 
 
 CheckScopes = Mapping[ApplicationName, CheckScope]

@@ -114,7 +114,9 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
     ) -> DueReturn | None:
         sources = tuple(sorted({name for run in runs for name in run.plan.sources}))
         own = [name for name in sources if name in application.clusters]
-        if not own or not all(
+        if self.context.checks.duty(application.name).unlisted.issuperset(own):
+            return None  # no client would return
+        if not all(
             self._is_fit(application, name) and not any(return_refusals(application, name, situation))
             for name in own
         ):

@@ -14,6 +14,7 @@ from failover.model.checks import CheckScope
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, TrafficOrder
+from failover.model.values import replace
 
 KNATIVE_SERVICE = ("serving.knative.dev", "Service")
 
@@ -84,8 +85,9 @@ def _check_scope(
     }
     # A drill checks its standby itself, and reports a failure.
     warm = {name for name in warm if (name, application.name) not in context.history.drilled}
+    listed = {one for name in application.dns for one in name.clusters}
     if application.dns:
-        warm &= set() if application.beside else {one for name in application.dns for one in name.clusters}
+        warm &= set() if application.beside else listed
     wants = any(one.wanted for one in every) or len(read) < sum(
         bool(application.workloads_at(one)) for one in application.clusters
     )
@@ -98,24 +100,26 @@ def _check_scope(
     serving = frozenset({*published, *warm, *suspended} if wants else ())
     returns = application.traffic is TrafficOrder.ADAPTIVE and published
     awaited = serving - (set(published) - suspended) if returns else frozenset()
+    unlisted = frozenset(application.clusters if returns and listed else ()) - listed - serving
+    scope = CheckScope(serving=serving, unlisted=unlisted)
     if not application.checked:
-        return CheckScope(serving=serving, unchecked="its policy says `check: false`")
+        return replace(scope, unchecked="its policy says `check: false`")
     idles = knative or any(
         one.autoscaler and (one.autoscaler.idles or not one.autoscaler.min_replicas) for one in every
     )
     unread = bool(application.entries) and not every
     if application.data_probe is not None:
-        return CheckScope(serving=serving, probe_only=idles or unread, awaited=awaited)
+        return replace(scope, probe_only=idles or unread, awaited=awaited)
     if not application.dns:
-        return CheckScope(serving=serving, unchecked="the application has neither a DNS name nor a `probe`")
+        return replace(scope, unchecked="the application has neither a DNS name nor a `probe`")
     if idles:
-        return CheckScope(
-            serving=serving,
+        return replace(
+            scope,
             unchecked="the application scales to zero when idle, and check requests would keep it running",
         )
     if unread:
-        return CheckScope(serving=serving, unchecked="the application's workloads have not been read yet")
-    return CheckScope(serving=serving, awaited=awaited)
+        return replace(scope, unchecked="the application's workloads have not been read yet")
+    return replace(scope, awaited=awaited)
 
 
 def _workload_states(context: Context, application: Application, cluster: ClusterName) -> list[WorkloadState]:

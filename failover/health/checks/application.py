@@ -341,7 +341,7 @@ class ApplicationChecks:
     def passing_since(self, cluster: ClusterName, now_mono: float) -> float | None:
         """Since when the checks in a cluster pass; None if that is not proven, and -inf if no check can tell."""
         if self.duty is NOT_READ_YET or cluster not in self.duty.serving:
-            return None
+            return -inf if cluster in self.duty.unlisted else None
         since = -inf
         for key in self._sent.at_cluster.get(cluster, ()):
             series = self._series.get(key)
