@@ -82,6 +82,7 @@ LONG = (
     "simulation/test_seeds.py::test_a_story_is_played_as_it_was_kept",
     "simulation/test_seeds.py::test_a_world_that_lasts_longer",
     "simulation/test_seeds.py::test_what_once_failed_holds",
+    "simulation/test_waits_for_a_person.py",
     "teams/test_limited_token.py::test_a_dns_name_waits",
     "teams/test_limited_token.py::test_a_deploy_says_when",
 )

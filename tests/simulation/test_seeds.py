@@ -16,6 +16,7 @@ from failover.lab.simulation.fault_schedule import schedule_of
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.faults.registry import drawn_faults, faults_of
 from failover.lab.simulation.fleet import SHAPES, TRAITS, shape_of
+from failover.lab.simulation.judge.cost import Intolerable
 from failover.lab.simulation.oracles import ORACLES
 from failover.lab.simulation.player import MIN_DURATION_S, play
 from failover.lab.simulation.saved_seed import (
@@ -28,6 +29,7 @@ from failover.lab.simulation.shrinking import shrink
 from failover.lab.simulation.sweep import Sweep
 from failover.lab.simulation.unfixed import read_unfixed
 from failover.model.verdict import VerdictKind
+from tests.simulation.over_a_minute import OVER_A_MINUTE, expect_over_a_minute
 from tests.simulation.worlds import gaps_of
 
 CORPUS = sorted((Path(__file__).parent / "corpus").glob("*.json"))
@@ -36,12 +38,15 @@ UNFIXED = read_unfixed(Path(__file__).parent / "corpus" / "unfixed.txt")
 
 
 @pytest.mark.parametrize("path", CORPUS, ids=[path.stem for path in CORPUS])
-def test_what_once_failed_holds(path: Path) -> None:
+def test_what_once_failed_holds(path: Path, request: pytest.FixtureRequest) -> None:
     story = read_saved_seed(path)
     assert story.about, "what did it show?"
     result = story.play()
     assert [str(item) for item in UNFIXED.new(path.stem, result.violations)] == []
     assert UNFIXED.gone(path.stem, result.violations) == [], "remove these from unfixed.txt"
+    if path.stem in OVER_A_MINUTE:
+        assert set(result.intolerable) <= {Intolerable.AVOIDABLE}, result.cost
+        expect_over_a_minute(request, path.stem)
     if UNFIXED.listed(path.stem):
         assert result.intolerable == [], result.cost
 
