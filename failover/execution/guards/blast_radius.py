@@ -200,8 +200,8 @@ def _backoff_refusals(
 ) -> Iterator[Refusal]:
     """Refusals during the backoff after a failed run for the same regions: 15 s, doubled by each further failure within the hour.
 
-    After a person's abort the backoff is one hour, unless the application has failed back since. `resume` or `ack` ends the
-    backoff.
+    A person's abort counts while the run still stops, and for one hour after that, unless the application has failed back since.
+    `resume` or `ack` ends the backoff.
     """
     now, since = situation.now.wall, situation.patience_from
     troubled = [
@@ -209,17 +209,16 @@ def _backoff_refusals(
         for item in history
         if item.automatic
         and item.run_kind.answers_loss
-        and item.state in (RunState.PARTIAL, RunState.FAILED, RunState.ABORTED)
+        and (item.state not in (RunState.DONE, RunState.REFUSED) if item.state.final else item.aborted_by)
         and not item.gave_way
         and set(item.regions) & regions
-        and item.closed_at is not None
-        and now - item.closed_at < timedelta(seconds=RETRY_WINDOW_S)
-        and (since is None or item.closed_at > since)
+        and now - (item.closed_at or now) < timedelta(seconds=RETRY_WINDOW_S)
+        and (since is None or (item.closed_at or now) > since)
         and not failed_back_applications(item, history)
     ]
     for item in troubled:
-        if item.aborted_by and item.closed_at is not None:
-            until = item.closed_at + timedelta(seconds=RETRY_WINDOW_S)
+        if item.aborted_by:
+            until = (item.closed_at or now) + timedelta(seconds=RETRY_WINDOW_S)
             sentence = (
                 f"{item.aborted_by} aborted run {item.id}, so automation does not retry until "
                 f"{until:%H:%M:%S} UTC; run `failover resume` or `failover ack` to let automation "
@@ -229,7 +228,7 @@ def _backoff_refusals(
             return
     if not troubled:
         return
-    last = max(item.closed_at for item in troubled if item.closed_at is not None)
+    last = max(item.closed_at or now for item in troubled)
     wait = exponential_backoff_s(len(troubled), RETRY_FIRST_S, RETRY_MAX_S)
     left = wait - (now - last).total_seconds()
     if left > 0:
