@@ -16,15 +16,16 @@ from failover.execution.runs.reservations import busy_applications, changed_appl
 from failover.execution.runs.step_gate import is_superseded
 from failover.model.errors import Refused
 from failover.model.ids import ApplicationName, RunId
-from failover.model.journal import AbortRequested, Run, RunState
+from failover.model.journal import AbortRequested, Run, RunState, StepState
 from failover.model.objects import ObjectAction
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.snapshot import Snapshot
-from failover.model.steps import ChangeRecordsStep, ObjectStep
+from failover.model.steps import ChangeRecordsStep, ObjectStep, is_change
 from failover.model.values import replace
 from failover.model.verdict import Judgement
 from failover.planner.moves.failing_source import without_votes_from
+from failover.planner.objects.rollout import SOAK
 
 TAKE_OVER_S = 45.0
 """How long a command waits for a safe point. A single writer that is being moved may take longer."""
@@ -39,7 +40,7 @@ def yields_to(run: Run, wanted: PlanRequest) -> bool:
 
     An evacuation supersedes a planned run, an idle run (halted or awaiting approval), or another failover that has moved its
     clients. A database switchover supersedes an idle run; a promotion also supersedes any active run except fencing.
-    Everything else needs `--override busy`.
+    A deploy supersedes an `--all-at-once` deploy that only checks its version. Everything else needs `--override busy`.
     """
     if not wanted.by_person:
         return False
@@ -48,6 +49,8 @@ def yields_to(run: Run, wanted: PlanRequest) -> bool:
     idle = run.state in (RunState.HALTED, RunState.AWAITING_APPROVAL)
     if wanted.run_kind is RunKind.SWITCH:
         return idle or (wanted.accepts_loss and run.plan.run_kind is not RunKind.FENCING)
+    if wanted.run_kind is RunKind.DEPLOY:
+        return _only_checks_its_version(run)
     if wanted.run_kind is not RunKind.EVACUATION:
         return False
     another_loss = run.plan.run_kind.answers_loss and not set(wanted.sources) <= set(run.plan.sources)
@@ -56,6 +59,12 @@ def yields_to(run: Run, wanted: PlanRequest) -> bool:
         or idle
         or (another_loss and has_moved_clients(run, wanted.sources))
     )
+
+
+def _only_checks_its_version(run: Run) -> bool:
+    if run.plan.run_kind is not RunKind.DEPLOY or SOAK not in run.plan.overrides:
+        return False
+    return all(run.steps[step.id].state is StepState.DONE for step in run.plan.steps if is_change(step))
 
 
 def view_after_superseding(
