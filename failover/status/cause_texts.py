@@ -10,6 +10,7 @@ from failover.status.document import ApplicationRow, FailureRow, RefusalRow, Sta
 from failover.status.failback_readiness import rebuilt_note
 from failover.status.kind import CausePart, PersonNeeded
 from failover.status.of_applications import STOP_REVERTS, reverted_applications, sync_after_revert
+from failover.status.of_cron_jobs import CRON_JOB_STRANDED
 from failover.status.of_databases import NO_WRITER
 from failover.status.of_outages import blocking_cordons
 from failover.status.shortage_remedies import shortage_remedy
@@ -79,7 +80,12 @@ def summary_of(status: Status, facts: CauseFacts) -> str:
             for one in facts.symptoms
             if one.kind.part is CausePart.DATABASE and one.rank is Rank.OUTAGE
         ]
+    clauses += [one.summary for one in _stranded_cron_jobs(facts)]
     return one_line("; ".join(clauses), SUMMARY_MAX)
+
+
+def _stranded_cron_jobs(facts: CauseFacts) -> list[Condition]:
+    return [one for one in facts.symptoms if one.code == CRON_JOB_STRANDED]
 
 
 def _reverted(status: Status, facts: CauseFacts) -> list[str]:
@@ -279,6 +285,8 @@ def _failure_advice(status: Status, facts: CauseFacts) -> CauseAdvice:
     if facts.request is not None and facts.request.severity is Severity.PAGE and facts.request.commands:
         return CauseAdvice(doing, facts.request.commands[0], runbook)
     if lead.code == "loss" and "@" not in lead.subject:
+        if lead.rank is Rank.MOVED and (stranded := _stranded_cron_jobs(facts)):
+            return CauseAdvice(f"{doing} {stranded[0].doing}".strip(), _command(stranded[0]), runbook)
         return CauseAdvice(doing, _command(lead), runbook)
     drains = facts.drains if facts.key.startswith("region/") else ()
     failing = (one for one in conditions if one.kind.part in REQUESTS_FAIL)

@@ -13,6 +13,7 @@ from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import Status
 from failover.status.of_backups import backup_conditions
 from failover.status.of_clients import failing_client_conditions
+from failover.status.of_cron_jobs import stranded_cron_job_conditions
 from failover.status.of_databases import database_conditions
 from failover.status.of_drills import drill_conditions, without_drill_side_effects
 from failover.status.of_endpoints import (
@@ -54,6 +55,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_automation.run_conditions(status, now),
         *of_outages.refusal_conditions(status, found),
         *of_fleet.verdict_conditions(status),
+        *stranded_cron_job_conditions(status, found),
         *of_fleet.no_verdict_conditions(status),
         *of_fleet.slow_cluster_conditions(status),
         *of_applications.reverted_scale_conditions(status, found),

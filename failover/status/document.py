@@ -122,6 +122,13 @@ class ReplicaHoldsRow(TypedDict):
     """Those of `held` that no failback will release."""
 
 
+class StrandedCronJobRow(TypedDict):
+    """A `once` CronJob that was last seen active in a cluster that cannot be read, and is active in none that can."""
+
+    application: str
+    object: str
+
+
 class ClusterRow(TypedDict):
     """Describes one cluster's health and inventory.
 
@@ -169,6 +176,7 @@ class ClusterRow(TypedDict):
     unread: NotRequired[list[str]]
     not_returned: NotRequired[list[NotReturned]]
     unserved_since: NotRequired[str | None]
+    stranded_cron_jobs: NotRequired[list[StrandedCronJobRow]]
     never_answered: NotRequired[bool]
     confirm_s: NotRequired[float]
 

@@ -518,6 +518,9 @@ TABLE: Mapping[str, ConditionKind] = {
     "stuck-replicas": _DRIFT,
     "torn": _DRIFT,
     "cron-job": _DRIFT,
+    "cron-job-stranded": ConditionKind(
+        WARN, Rank.DIFFERENCE, TASK, "control-plane-lost", part=CausePart.RESPONSE
+    ),
     "event-consumer": _DRIFT,
     # Replicas and capacity
     "clients-fail": ConditionKind(

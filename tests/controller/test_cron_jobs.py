@@ -9,21 +9,25 @@ from typing import Any
 
 import pytest
 
+from failover.dashboard.incident_report import _still_open
 from failover.execution.runs.outcome import outcome_of
 from failover.lab.virtual import run_virtual
+from failover.model.guard_settings import AddReplicas
 from failover.model.ids import ClusterName
 from failover.model.journal import Run, RunState
 from failover.model.observation import Outcome
-from failover.model.policy import Mode, Writers
+from failover.model.policy import DataProbe, Mode, TrafficOrder, Writers
 from failover.policy.manifests.cron_jobs import mark_single_cluster
 from failover.status.condition import Severity
 from failover.status.conditions import conditions_of
+from tests.cli.test_status_screen import screen
 from tests.controller.test_region_loss_in_virtual_time import PERSON, runs
 from tests.support.manifests import SITE, SiteFleet, a_site, manifest, manifests
 from tests.support.manifests import site as placed_in
 from tests.support.policies import SLOW_PROBES
 
 KEY, LAST = ("batch", "cronjobs", "site", "invoices"), "2026-01-01T03:00:00Z"
+MISSED = "Jobs of CronJob/site/invoices may be missed"
 INVOICES = manifest(
     "CronJob",
     "invoices",
@@ -123,6 +127,28 @@ def test_it_stays_in_a_lost_cluster_whose_api_server_throttles_and_moves_afterwa
     run_virtual(story())
 
 
+async def configure(
+    site: SiteFleet, add_replicas: AddReplicas = AddReplicas.ON_VERDICT, **fields: Any
+) -> None:
+    assert site.fleet.controller is not None
+    policy = site.fleet.controller.policy
+    guards = replace(policy.guards, add_replicas=add_replicas)
+    applications = tuple(replace(one, **fields) for one in policy.applications)
+    await site.fleet.controller.in_force.use_policy(
+        replace(policy, applications=applications, guards=guards, generation="2")
+    )
+    await deploy(site)
+
+
+def status_of(site: SiteFleet) -> Any:
+    assert site.fleet.controller is not None
+    return site.fleet.controller.conditions.fresh_status() | {"controller": "acting", "age_s": 0.0}
+
+
+def first_screen(site: SiteFleet) -> str:
+    return " ".join(" ".join(screen(status_of(site))).replace("\\", "").split())
+
+
 async def send_heartbeats(site: SiteFleet) -> None:
     assert site.fleet.controller is not None
     for number in count(1):
@@ -163,13 +189,7 @@ def test_it_stays_in_a_cut_off_cluster_that_sends_heartbeats_and_moves_afterward
 def test_with_when_suspended_only_an_override_takes_it_from_a_silent_cluster(dies: str) -> None:
     async def story() -> None:
         async with deployed(Mode.AUTO) as site:
-            assert site.fleet.controller is not None
-            policy = site.fleet.controller.policy
-            strict = tuple(replace(one, cron_jobs_await_suspension=True) for one in policy.applications)
-            await site.fleet.controller.in_force.use_policy(
-                replace(policy, applications=strict, generation="2")
-            )
-            await deploy(site)
+            await configure(site, cron_jobs_await_suspension=True)
             site.fleet.kill_cluster("north-1")
             if dies == "after-the-plan":
                 await start(site, "evacuation", overrides=["still-serving"])
@@ -177,10 +197,100 @@ def test_with_when_suspended_only_an_override_takes_it_from_a_silent_cluster(die
             assert (due(site), site.replicas["south-1"]) == (["north-1"], 3)
             first = await ended(site, runs(site.fleet)[-1].id)
             assert outcome_of(first.plan, first).state is RunState.PARTIAL
+            said, status = first_screen(site), status_of(site)
+            command = "failover evacuate region/north --application site --override runs-twice"
+            assert said.startswith("WARNING")
+            assert MISSED in said
+            assert command in said
+            still_open = _still_open(status["incidents"][-1], status, ())
+            assert [one.command for one in still_open if MISSED in one.text] == [command]
             anyway = await start(site, "evacuation", applications=[SITE], overrides=["runs-twice"])
             run = await ended(site, anyway)
             assert (run.state, due(site)) == (RunState.DONE, ["north-1", "south-1"])
+            await site.fleet.until(lambda: MISSED not in first_screen(site), seconds=20, step=5)
             await site.fleet.until(lambda: not is_held(site), seconds=60, step=5)
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("cluster", ["north-1", "west-1"])
+def test_status_names_it_while_its_own_control_plane_is_lost(cluster: str) -> None:
+    async def story() -> None:
+        async with deployed(Mode.AUTO) as site:
+            site.fleet.kill_cluster(cluster)
+            del site.fleet.paths.data[cluster]
+            await site.fleet.clock.sleep(60)
+            said = first_screen(site)
+            assert f"1. the API server of {cluster} is down" in said
+            assert "2. " not in said
+            assert (MISSED in said, due(site)) == (cluster == "north-1", ["north-1"])
+            site.fleet.revive_cluster(cluster)
+            await site.fleet.until(lambda: MISSED not in first_screen(site), seconds=30, step=5)
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("strict", [False, True])
+@pytest.mark.parametrize("answers", ["always", "after-the-plan"])
+def test_it_is_suspended_in_a_lost_cluster_that_only_the_controller_reaches(
+    answers: str, strict: bool
+) -> None:
+    async def story() -> None:
+        async with deployed(Mode.AUTO) as site:
+            await configure(site, cron_jobs_await_suspension=strict)
+            fleet = site.fleet
+            fleet.paths.kill("north-1")
+            fleet.clusters["north-1"].faults.down = answers != "always"
+            port = fleet.controller.context.ports.clusters["north-1"]
+            read = port.read_cron_job
+
+            async def answers_first(*arguments: Any, **options: Any) -> Any:
+                fleet.clusters["north-1"].faults.down &= not options.get("with_jobs")
+                return await read(*arguments, **options)
+
+            port.read_cron_job = answers_first
+            await fleet.until(lambda: runs(fleet)[-1].plan.run_kind.answers_loss, seconds=120)
+            fleet.clusters["north-1"].faults.down = False
+            await fleet.until(lambda: "south-1" in due(site), seconds=40)
+            assert due(site) == ["south-1"]
+            await ended(site, runs(fleet)[-1].id)
+            assert {one.state for one in runs(fleet) if one.plan.run_kind.answers_loss} == {RunState.DONE}
+
+    run_virtual(story())
+
+
+def test_a_blocked_move_delays_no_help_after_a_second_loss() -> None:
+    async def story() -> None:
+        async with deployed(Mode.AUTO) as site:
+            await configure(site, AddReplicas.ON_SUSPICION, traffic=TrafficOrder.ADAPTIVE)
+            fleet, context = site.fleet, site.fleet.controller.context
+            fleet.kill_cluster("north-1")
+            del fleet.paths.control["north-1"]  # only the vantages reach its API server
+            await fleet.until(context.blocked_reasons, seconds=120)
+            await fleet.clock.sleep(20)
+            assert "shop" in dict(context.busy())
+            fleet.kill_cluster("west-1")
+            await fleet.until(lambda: ("shop", "west-1") in context.history.suspensions, seconds=30)
+            assert due(site) == ["north-1"]
+            fleet.revive_cluster("west-1")
+            fleet.clusters["north-1"].faults.down = False
+            await fleet.until(lambda: due(site) == ["south-1"], seconds=120, step=1)
+
+    run_virtual(story())
+
+
+def test_a_drain_that_waits_for_a_job_gives_way_to_failing_clients() -> None:
+    async def story() -> None:
+        async with deployed(Mode.AUTO) as site:
+            await configure(site, traffic=TrafficOrder.ADAPTIVE, data_probe=DataProbe(path="/healthz"))
+            fleet, context = site.fleet, site.fleet.controller.context
+            site.holds("north-1", KEY)["status"] = {"active": [{"name": "job"}]}
+            run = await start(site, "drain")
+            await fleet.clock.sleep(150)
+            assert (context.runs[run].state, due(site)) == (RunState.RUNNING, [])
+            fleet.paths.application_errors["shop", "west-1"] = 0.5
+            await fleet.until(lambda: ("shop", "west-1") in context.history.suspensions, seconds=90, step=1)
+            assert "wait for a CronJob" in context.runs[run].abort.reason
 
     run_virtual(story())
 

@@ -97,7 +97,7 @@ class FailingPlaces:
         found = {one.application for one in down if one.application and probes.answers(one.cluster)}
         return found.union(name for name, _ in context.services.failing(only_adaptive=True))
 
-    def _in_use(self, application: Application, places: PlaceValues) -> PlaceValues:
+    def in_use(self, application: Application, places: PlaceValues) -> PlaceValues:
         away = self._context.history.away
         return {
             name: one
@@ -115,7 +115,7 @@ class FailingPlaces:
         self, application: Application, places: PlaceValues, probes: LatestProbes
     ) -> ReplicaCall:
         """The application's own unconfirmed outages. A lost cluster is pre-scaled for all its applications together."""
-        used = self._in_use(application, places) if self._on_suspicion else {}
+        used = self.in_use(application, places) if self._on_suspicion else {}
         sources = (
             name
             for name in self._down_alone(application, used)
@@ -129,7 +129,7 @@ class FailingPlaces:
         self, application: Application, places: PlaceValues, suspended: list[Suspension]
     ) -> ReplicaCall:
         """With `addReplicas: on-verdict` only a partial failure calls for replicas, because it never gets a verdict."""
-        used, early = self._in_use(application, places), self._on_suspicion
+        used, early = self.in_use(application, places), self._on_suspicion
         failing = {
             name
             for name, one in used.items()

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from math import inf
 
+from failover.controller.automation.cron_job_waits import cron_job_wait_aborts, lets_help_go_first
 from failover.controller.automation.deposed_writers import DeposedWriters
 from failover.controller.automation.drift_repair import DriftRepair, RoutingRecordRepair
 from failover.controller.automation.duplicate_cron_jobs import DuplicateCronJobs
@@ -112,6 +113,7 @@ class AutomationLoop:
             self._considered.pop(key, None)
         now = context.now().mono
         work = self._aborts(partial(obsolete_run_aborts, context))
+        work += self._aborts(partial(cron_job_wait_aborts, context, self._places))
         if due := [case for case in cases if self._due(case, now)]:
             work.append(partial(self._decide_all, due))
             if now - self._dns_first_until > DNS_FIRST_S and any(
@@ -246,7 +248,7 @@ class AutomationLoop:
         refusals = (*plan.refusals, *check_run(plan, context.guard_context(), actor=AUTOMATION))
         refusals = refusals or tuple(repeated_scale_refusals(plan, context.history.runs, context.now().wall))
         self._record_refusals(case, with_evacuate_command((*held, *refusals, *left_out, *held_back), plan))
-        if refusals or not await self._replicas_still_pending(plan):
+        if refusals or lets_help_go_first(context, plan) or not await self._replicas_still_pending(plan):
             return
         for part, approved in self._split_by_mode(plan):
             await open_on_verdicts(context, part, approved=approved)

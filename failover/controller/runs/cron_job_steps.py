@@ -11,16 +11,18 @@ from datetime import datetime
 from failover.controller.runs.apply_changes import apply_changes, done, read_back_entry
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.state.context import Context
+from failover.execution.guards.admission import automation_blockers, is_automatic
 from failover.execution.runs.step_gate import TARGET_ERROR, is_stopping, wait_began
 from failover.model.changes import CronJobChange
 from failover.model.cron_jobs import CronJobState, CronJobStep, WaitCronJobStep, may_start_jobs, state_word
 from failover.model.errors import TargetError, Throttled
 from failover.model.ids import ClusterName
-from failover.model.journal import Entry, Run, StepFailed, StepState
+from failover.model.journal import Entry, Run, RunState, RunWidened, StepFailed, StepState
 from failover.model.objects import ObjectRef
 from failover.model.plan import RunKind
 from failover.model.reasons import RUNS_TWICE, Refusal
 from failover.model.verdict import SignalState, VerdictKind
+from failover.planner.objects.cron_jobs import with_late_suspension
 
 POLL_S, READ_TIMEOUT_S = 0.5, 3.0
 SETTLE_S = 1.0
@@ -30,6 +32,7 @@ SETTLE_S = 1.0
 class CronJobSteps:
     def __init__(self, context: Context, fences: FenceRaiser) -> None:
         self._context, self._fences = context, fences
+        self._editing_plan = asyncio.Lock()
 
     async def change(self, run: Run, step: CronJobStep) -> None:
         """Make one attempt to suspend or resume the step's CronJob, unless it already is in that state."""
@@ -97,6 +100,8 @@ class CronJobSteps:
                 await self._context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
                 return
             if (other is None or other.due) and (answers or name not in step.despite):
+                if name in step.despite:
+                    await self._add_suspension(run, step, name)
                 why = "is still active" if answers and other else "may still be active"
                 await self._block(run, step, "due-elsewhere", f"{step.object} {why} in {name}")
                 return
@@ -111,6 +116,19 @@ class CronJobSteps:
         last = max(filter(None, times), default=None)
         later = last is not None and (state.last_schedule is None or last > state.last_schedule)
         await self._send(run, step, state, last if later else None)
+
+    async def _add_suspension(self, run: Run, resume: CronJobStep, cluster: ClusterName) -> None:
+        """Add the step that the plan lacks because it took the cluster for unreachable."""
+        context = self._context
+        async with self._editing_plan:  # each CronJob has its own worker
+            run = context.runs.get(run.id, run)
+            held = is_automatic(run.actor) and any(automation_blockers(context.guard_context()))
+            # A decision under way may replace the plan.
+            if held or context.deciding or run.state is not RunState.RUNNING or is_stopping(run):
+                return
+            if plan := with_late_suspension(run.plan, resume, cluster):
+                reason = f"the API server of {cluster} answers, so {resume.object} is suspended there first"
+                await context.append([(run.id, RunWidened(plan=plan, reason=reason))])
 
     async def _read_other_clusters(
         self, step: CronJobStep

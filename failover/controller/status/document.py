@@ -16,6 +16,7 @@ from failover.controller.state.context import Context
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.starting import is_first_deploy, starting_clusters
 from failover.controller.status.addresses import dead_address_rows
+from failover.controller.status.cron_jobs import stranded_cron_jobs
 from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows
 from failover.controller.status.history_rows import HistoryRows
 from failover.controller.status.not_returned import not_returned
@@ -194,6 +195,7 @@ def _cluster_rows(
         {
             **_cluster_row(policy, entry.name, judgement, observed, people, moves, now),
             "holds": _holds_row(context, entry),
+            "stranded_cron_jobs": stranded_cron_jobs(context, entry.name),
             "unserved_since": unserved_since.get(entry.name),
             "not_returned": not_returned(policy, entry.name, judgement, history, published),
         }

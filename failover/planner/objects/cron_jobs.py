@@ -17,12 +17,13 @@ from failover.model.cron_jobs import (
 from failover.model.database_steps import AwaitedMemberState, WaitDatabaseStep
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.objects import ObjectRef, Release
-from failover.model.plan import ApplicationPlan, RunKind
+from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, Mode
 from failover.model.reasons import RUNS_TWICE, Refusal
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep, Step, WaitReadyStep
 from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
+from failover.model.verdict import SignalState
 from failover.planner.fleet_view import FleetView
 from failover.planner.objects.event_consumers import consumer_moves, consumer_refs, with_consumer_move
 from failover.planner.objects.serving import serving_clusters
@@ -148,6 +149,8 @@ def _plan_move(
     unsure = [name for name, state in states.items() if name != home and (state is None or state.due)]
     silent = [name for name in unsure if not fleet.control_is_up(name)]
     lost = [name for name in unsure if _is_cluster_lost(fleet, release, name)]
+    if home not in due:
+        silent = [name for name in silent if not (name in lost and _answers_only_controller(fleet, name))]
     # A plan that leaves other clusters than its home lacks nothing by holding it.
     concerned = any(name in fleet.sources for name in unsure)
     unsuspended = [name for name in silent if name in lost]
@@ -165,6 +168,31 @@ def _plan_move(
         return CronJobMove(ref=ref, held=_held(sentence), lacks=concerned)
     leaves_ = tuple(name for name in unsure if name not in silent and (name in due or home not in due))
     return CronJobMove(ref=ref, home=home, resumes=home not in due, leaves=leaves_, despite=tuple(lost))
+
+
+def _answers_only_controller(fleet: FleetView, cluster: ClusterName) -> bool:
+    """Whether the controller has read a failover's source since the vantages lost its API server."""
+    verdict, age_s = fleet.verdicts.get(cluster), fleet.inventory_age_s(cluster)
+    if verdict is None or age_s is None or not fleet.unplanned or cluster in fleet.request.assume_down:
+        return False
+    lost_s = (fleet.snapshot.now.wall - verdict.since).total_seconds()
+    return verdict.control.state is SignalState.DOWN and fleet.fresh(cluster) and age_s < lost_s
+
+
+def with_late_suspension(plan: Plan, resume: CronJobStep, cluster: ClusterName) -> Plan | None:
+    """The plan that also suspends the CronJob in a lost cluster which answers after all. None if it has that step."""
+    suspend = replace(
+        resume,
+        id=_id("suspend", cluster, resume.object),
+        cluster=cluster,
+        suspend=True,
+        others=tuple(one for one in (resume.cluster, *resume.others) if one != cluster),
+        reason=f"suspends {resume.object} in {cluster}",
+    )
+    if suspend.id in plan.by_id or plan.by_id.get(resume.id) != resume:
+        return None
+    at = plan.steps.index(resume)
+    return replace(plan, steps=(*plan.steps[:at], suspend, *plan.steps[at:]))
 
 
 def _held(sentence: str) -> Refusal:
