@@ -121,6 +121,7 @@ class IncidentPager:
             and seconds_of(self._status["at"]) - seconds_of(ends[-1]) >= AFTERMATH_S
             and not page.cause.startswith("application/")
             and (page.code, page.subject) not in present
+            and not _place_fails(self._status, page)
             and not (page.code == INCIDENT and _awaits_failback(self._status, page.regions[0]))
         )
 
@@ -376,6 +377,16 @@ def _has_failed_back(status: Status, page: PagingAlert, *, hurts: bool) -> bool:
         and not (hurts and all(one["serves"] for one in clusters))
         and not _awaits_failback(status, page.regions[0])
         and all(one["serves"] or seconds_of(one["since"]) > at for one in clusters)
+    )
+
+
+def _place_fails(status: Status, page: PagingAlert) -> bool:
+    """Whether the page is about one application in one cluster, and that still fails there."""
+    return any(
+        "failure" in place and page.subject == f"{row['name']}@{place['cluster']}"
+        for row in status["applications"]
+        if row["name"] in page.applications
+        for place in row["clusters"]
     )
 
 
