@@ -43,12 +43,19 @@ def why_undo(
     again = standing.undone_at is not None and situation.seconds_since(standing.undone_at) < RELAPSE_WINDOW_S
     if again or standing.percent or not standing.settled or age_s > situation.watch_s:
         return ""
+    others = situation.others(place)
     gaining = [
         one
-        for one in situation.others(place)
-        if not (one.lost or one.cluster in start.troubled)
+        for one in others
+        if not one.lost
         and (one.health.since_mono is None or situation.now.mono - one.health.since_mono < age_s)
     ]
+    # The first few clients can carry a fault along, which shows when it begins in all of several clusters.
+    followed = len(others) > 1 and sum(bool(one.failing and one.health.since_mono) for one in gaining) == len(
+        others
+    )
+    if standing.cause is AddressReason.DEAD or not followed:
+        gaining = [one for one in gaining if one.cluster not in start.troubled]
     if not gaining:
         return ""
     if standing.cause is AddressReason.DEAD:
