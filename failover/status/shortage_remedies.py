@@ -24,7 +24,7 @@ def shortage_remedy(status: Status, application: ApplicationRow) -> ShortageReme
     if not desired or not desired.get("starved"):
         return None
     for one in status.get("differences", ()):
-        fixed = one["code"] in FIXED_BY_SYNC and one["command"].startswith("failover sync ")
+        fixed = one["code"] in FIXED_BY_SYNC and one["command"].split()[:2] == ["failover", "sync"]
         if fixed and one["application"] == name:
             return ShortageRemedy("", one["command"])
     for move in status.get("moves", ()):

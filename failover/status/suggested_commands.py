@@ -12,7 +12,7 @@ from failover.model.values import value_type
 from failover.status.condition import Condition, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.document import Status
-from failover.status.failback_readiness import SKIPS_STABLE, ack_reasons, failback_wait_reason
+from failover.status.failback_readiness import ack_reasons, failback_wait_reason
 from failover.status.headline import headline_of
 from failover.status.of_etcd import local_copy_problem
 from failover.status.outages import UNFINISHED_STATES
@@ -152,7 +152,7 @@ def _with_prerequisites(
             rest[0],
             now,
             may_ack=not _unmet_permission(status, user, "ack", (), set()),
-            skips_stable=SKIPS_STABLE in command,
+            skips_stable="not-stable" in rest[1:],
         )
     permission = _unmet_permission(status, user, verb, rest, applications)
     overrides = ""
