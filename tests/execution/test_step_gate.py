@@ -9,6 +9,7 @@ import pytest
 from failover.execution.runs.fold import apply
 from failover.execution.runs.step_gate import (
     BLOCKED_TIMEOUT_S,
+    FENCE_NOT_RAISED,
     REFUSAL_GAP_MAX_S,
     SILENCE_MAX_S,
     TARGET_ERROR,
@@ -146,6 +147,17 @@ def test_a_cluster_that_never_answers_does_not_hold_up_the_others_for_ever() -> 
         SOUTH_SCALE.id: "target-silent",
         WEST_SCALE.id: "target-silent",
     }
+
+
+def test_a_step_whose_fence_was_never_raised_fails_with_that_reason() -> None:
+    refusal = Refusal(code=FENCE_NOT_RAISED, sentence="south-1 is UNKNOWN")
+    blocked = {SOUTH_SCALE.id: BlockedStep().again(refusal, 0)}
+    assert may_go(run_with(), WALL + timedelta(seconds=SILENCE_MAX_S), blocked)[SOUTH_SCALE.id].may == "wait"
+    answers = may_go(run_with(), WALL + timedelta(seconds=SILENCE_MAX_S + 1), blocked)
+    assert [one.reason.sentence for one in answers.values() if one.reason] == [
+        "given up after 601 s: south-1 is UNKNOWN",
+        "no answer from cluster/west-1 for 601 s",
+    ]
 
 
 def test_a_zone_says_itself_how_long_a_run_waits_for_it() -> None:

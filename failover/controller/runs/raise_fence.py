@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from failover.controller.runs.apply_changes import apply_changes
 from failover.controller.runs.send import Effect
 from failover.controller.state.context import Context
-from failover.execution.runs.step_gate import TARGET_ERROR
+from failover.execution.runs.step_gate import FENCE_NOT_RAISED
 from failover.model.changes import Intent, RaiseFence
 from failover.model.ids import ClusterName, Epoch, RunId, StepId
 from failover.model.journal import Entry, Run
@@ -57,8 +57,9 @@ class FenceRaiser:
         )  # a successful read has cleared the reason, and this attempt may take long
         missing = await apply_changes(context, run, [(step, change)], parallel=1, completed=completed)
         if not landed:
-            why = f"could not update the cluster's fence, which locks out earlier leaders: {missing.get(step) or 'no answer'}"
-            self._failures[run.id, cluster] = Refusal(code=TARGET_ERROR, sentence=why)
+            if step in missing:  # otherwise nothing was tried: the run has halted, or the lease has ended
+                why = f"could not update the cluster's fence, which locks out earlier leaders: {missing[step] or 'no answer'}"
+                self._failures[run.id, cluster] = Refusal(code=FENCE_NOT_RAISED, sentence=why)
             self._block(run, cluster, blocked)
             await context.ports.clock.sleep(RETRY_S)
             return False

@@ -6,7 +6,13 @@ are kept in memory only: after a restart every step is retried.
 
 from collections.abc import Iterable
 
-from failover.execution.runs.step_gate import MOMENTARY_REFUSALS, TARGET_ERROR, Blocked, BlockedStep
+from failover.execution.runs.step_gate import (
+    FENCE_NOT_RAISED,
+    MOMENTARY_REFUSALS,
+    TARGET_ERROR,
+    Blocked,
+    BlockedStep,
+)
 from failover.model.ids import RunId, StepId
 from failover.model.reasons import Refusal
 
@@ -39,7 +45,11 @@ class BlockedSteps:
         blocked = self._blocked.get(run, {})
         for step in steps:
             before = blocked.get(step)
-            if before is not None and before.refusal is not None and before.refusal.code == TARGET_ERROR:
+            if (
+                before is not None
+                and before.refusal is not None
+                and before.refusal.code in (TARGET_ERROR, FENCE_NOT_RAISED)
+            ):
                 blocked[step] = BlockedStep(refused_mono=before.refused_mono, blocked_s=before.blocked_s)
 
     def remove(self, run: RunId, step: StepId) -> None:

@@ -52,12 +52,15 @@ MOMENTARY_REFUSALS = frozenset({"velocity", "aborted"})
 """Refusals that end within moments. They do not count towards `BLOCKED_TIMEOUT_S` or appear in `status`."""
 
 TARGET_ERROR = "target-error"
-"""Not a guard's refusal: the cluster could not be read, or its fence not raised. `SILENCE_MAX_S` limits that wait."""
+"""Not a guard's refusal: the cluster could not be read. `SILENCE_MAX_S` limits that wait."""
+
+FENCE_NOT_RAISED = "fence-not-raised"
+"""The cluster can be read, but a guard or an error keeps its fence from being raised. `SILENCE_MAX_S` limits that wait too."""
 
 NEXT_PROBE = "next-probe"
 """Not a guard's refusal: the controller's own probe contradicts the vantages, and a DNS change waits for their next probe."""
 
-CODES_WITH_OWN_TIMEOUT = frozenset({NEXT_PROBE, TARGET_ERROR, FAILING_CHECK})
+CODES_WITH_OWN_TIMEOUT = frozenset({NEXT_PROBE, TARGET_ERROR, FENCE_NOT_RAISED, FAILING_CHECK})
 """Reasons to wait that have a limit of their own, and use up none of `BLOCKED_TIMEOUT_S`."""
 
 BLOCKED_TIMEOUT_S = 120.0
@@ -142,7 +145,7 @@ def may_go(
         if needed is StepState.FAILED:
             answers[step.id] = _fail("needed-step-failed", "skipped because a step that it depends on failed")
         elif needed is StepState.DONE:
-            answer = _answer_from_journal(run, step, progress, heard, now)
+            answer = _answer_from_journal(run, step, progress, heard, now, blocked.get(step.id))
             patience_s = SUPERSEDED_TIMEOUT_S if is_superseded(run) else BLOCKED_TIMEOUT_S
             answers[step.id] = (
                 answer if answer is not GO else _answer_from_guards(blocked.get(step.id), patience_s)
@@ -157,7 +160,12 @@ def _idle_steps(plan: Plan, busy: Collection[str]) -> Iterator[Step]:
 
 
 def _answer_from_journal(
-    run: Run, step: Step, progress: StepProgress, heard: dict[str, datetime | None], now: datetime
+    run: Run,
+    step: Step,
+    progress: StepProgress,
+    heard: dict[str, datetime | None],
+    now: datetime,
+    blocked: BlockedStep | None,
 ) -> StepAnswer:
     """The answer as far as the journal tells: waits that have an end, too many attempts, targets that do not answer."""
     if isinstance(step, ClusterStep) and step.cluster in lost_clusters(run):
@@ -189,7 +197,10 @@ def _answer_from_journal(
             "attempts-exhausted", f"given up after {progress.attempts} attempts; the last error: {last}"
         )
     if gives_up:
-        return _fail("target-silent", f"no answer from {target_of(step)} for {silent_s:.0f} s{repair}")
+        sentence = f"no answer from {target_of(step)} for {silent_s:.0f} s{repair}"
+        if blocked and blocked.refusal and blocked.refusal.code == FENCE_NOT_RAISED:
+            sentence = f"given up after {silent_s:.0f} s: {blocked.refusal.sentence}"
+        return _fail("target-silent", sentence)
     return GO
 
 
