@@ -18,6 +18,8 @@ from failover.model.values import value_type
 
 COPY_BYTES_MAX = 128 * 1024
 """The size limit for the workloads of one copy. Kubernetes allows 1 MiB, but every inventory reads this ConfigMap for its epoch."""
+SETTLED_BYTES_MAX = 32 * 1024
+"""The separate limit for settled workloads. It is lower, because they stay in the copy during normal operation."""
 
 
 @value_type
@@ -61,7 +63,7 @@ class BaselineCopy:
 
     `head` and `mark` identify the last journal entry of the controller that wrote the backup. A journal without that entry was
     restored or replaced. `left_out` counts the workloads that did not fit; if it is 0, every unlisted workload was at its
-    baseline.
+    baseline. `settled` has the counts of those that a run, such as a deploy or a rebalancing, left at their baseline.
     """
 
     fleet: str
@@ -70,11 +72,12 @@ class BaselineCopy:
     mark: str
     workloads: tuple[WorkloadBaselines, ...]
     left_out: int = later(0)
+    settled: tuple[WorkloadBaselines, ...] = later(())
 
 
 def parse_baseline_copy(text: str) -> BaselineCopy | None:
     """Parse a baseline copy. Return None if the text is empty, damaged or edited."""
     if (copy := decoded_copy(BaselineCopy, text)) is None:
         return None
-    rows = (row for one in copy.workloads for row in one.clusters.values())
+    rows = (row for one in (*copy.workloads, *copy.settled) for row in one.clusters.values())
     return copy if all(min(row.replicas, row.set_to, row.waived) >= 0 for row in rows) else None

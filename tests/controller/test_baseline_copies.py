@@ -112,6 +112,50 @@ def test_the_baseline_of_a_lost_cluster_survives_the_journal_in_the_other_cluste
     run_virtual(story())
 
 
+def settled(fleet: FakeFleet) -> list[int]:
+    copy = parse_baseline_copy(fleet.clusters[ClusterName("west-1")].copies[CopyKey.BASELINES])
+    return [row.replicas for one in copy.settled for row in one.clusters.values()] if copy else []
+
+
+async def rebalance_from(fleet: FakeFleet, *counts: int) -> None:
+    for world, count in zip(fleet.clusters.values(), counts, strict=True):
+        world.add(WEB, count)
+    await fleet.clock.sleep(30)
+    await carry_out(fleet, kind="rebalance", applications=["shop"])
+    await fleet.until(lambda: settled(fleet) == wanted(fleet), seconds=5)
+
+
+@pytest.mark.parametrize("journal", ["restored", "lost"])
+def test_a_cluster_that_a_lost_rebalancing_grew_is_replaced_in_full(journal: str) -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        backup = fleet.disk.copy() if journal == "restored" else StoreDisk()
+        await rebalance_from(fleet, 6, 9, 9)
+        assert wanted(fleet) == [8, 8, 8]
+        fleet.kill_cluster("north-1")
+        await restore(fleet, backup)
+        await fleet.until(lambda: wanted(fleet) == [8, 12, 12], seconds=120, step=1.0)
+        fleet.revive_cluster("north-1")
+        await fleet.clock.sleep(100)
+        await carry_out(fleet, kind="failback", domain="region/north")
+        assert wanted(fleet) == [8, 8, 8]
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_settled_counts_leave_the_copy_once_a_person_scales() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        await rebalance_from(fleet, 6, 9, 9)
+        await fleet.clock.sleep(30)
+        fleet.clusters[ClusterName("north-1")].add(WEB, 10)
+        await fleet.until(lambda: not settled(fleet), seconds=150, step=1.0)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
 def test_a_copy_alone_proves_that_the_journal_was_restored() -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()

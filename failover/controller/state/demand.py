@@ -14,6 +14,7 @@ from typing import TypeAlias
 
 from failover.controller.state.usual_replicas import UsualReplicas
 from failover.model.baseline_records import OUTSIDE
+from failover.model.baselines import WorkloadBaselines
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import ClusterInventory, Demand, WaitCause
 from failover.model.journal import Run, StepState
@@ -103,6 +104,14 @@ class DemandTracker:
         for run in deploys:
             for key, total in _rolled_out(run).items():
                 self._rolled_out[key].append((run.opened_at, total))
+
+    def note_recovered(self, workloads: Iterable[WorkloadBaselines], now: Now) -> None:
+        """Count the totals in a cluster's copy. A restored store lacks the latest peaks, and a lost cluster cannot be read."""
+        bucket = _bucket_of(now.wall)
+        for one in workloads:
+            total = sum(row.replicas for row in one.clusters.values() if row.placement != OUTSIDE)
+            peaks = self._peaks.setdefault((one.application, one.workload), {})
+            peaks[bucket] = max(peaks.get(bucket, 0), total)
 
     def note(
         self,

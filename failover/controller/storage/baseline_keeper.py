@@ -8,12 +8,19 @@ older backup, the 4 is recovered from the cluster's copy. Each copy names the jo
 import asyncio
 from collections.abc import Iterable
 from contextlib import suppress
+from typing import NamedTuple
 
 from failover.controller.state.context import Context
 from failover.controller.storage.copy_keeper import CopyContent, CopyKeeper
 from failover.execution.guards.permits import grant_baseline_copy
 from failover.execution.runs.baseline_copies import recovery_entry, wanted_copies
-from failover.model.baselines import COPY_BYTES_MAX, BaselineCopy, WorkloadBaselines, parse_baseline_copy
+from failover.model.baselines import (
+    COPY_BYTES_MAX,
+    SETTLED_BYTES_MAX,
+    BaselineCopy,
+    WorkloadBaselines,
+    parse_baseline_copy,
+)
 from failover.model.fence_copies import CopyKey, encode_copy
 from failover.model.ids import ClusterName
 from failover.model.permit import Permit
@@ -24,10 +31,27 @@ COPY_EVERY_S = 1.0
 READ_EVERY_S = 300.0
 """A copy that somebody has deleted or edited is replaced within this time."""
 READ_FOR_RESUME_S = 3.0
-Baselines = CopyContent[WorkloadBaselines]
 
 
-class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
+class CopiedWorkload(NamedTuple):
+    """One entry of a copy. `settled`: the workload is at its baseline."""
+
+    baselines: WorkloadBaselines
+    settled: bool
+
+
+Baselines = CopyContent[CopiedWorkload]
+
+
+def _content(
+    active: Iterable[WorkloadBaselines], left_out: int, settled: Iterable[WorkloadBaselines]
+) -> Baselines:
+    entries = [CopiedWorkload(one, settled=False) for one in active]
+    entries += [CopiedWorkload(one, settled=True) for one in settled]
+    return tuple(entries), left_out
+
+
+class BaselineKeeper(CopyKeeper[CopiedWorkload]):
     """Keeps the copies current. Only the leader does so, and it writes none while the journal awaits a person's review (I28)."""
 
     key, about, item = CopyKey.BASELINES, "the baseline replicas", "workload"
@@ -36,6 +60,7 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._contents: tuple[object, dict[ClusterName, Baselines]] = (None, {})
+        self._settled: tuple[object, dict[ClusterName, CopyContent[WorkloadBaselines]]] = (None, {})
         self._recovering = asyncio.Lock()
 
     async def read_unread(self) -> None:
@@ -54,8 +79,15 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
         """
         context, history = self._context, self._context.history
         records = history.moves_as_read(context.observed.inventories, context.now()).records
-        if self._contents[0] != (key := (history, frozenset(records))):
-            self._contents = (key, wanted_copies(records, context.policy))
+        settled = history.settled_baselines(records, context.observed.inventories, context.now())
+        if self._contents[0] != (key := (history, frozenset(records), frozenset(settled))):
+            if self._settled[0] != (inputs := (context.policy, settled)):  # a run's steps do not change them
+                self._settled = (inputs, wanted_copies(settled, context.policy, SETTLED_BYTES_MAX))
+            contents = {
+                name: _content(active, left_out, self._settled[1][name][0])
+                for name, (active, left_out) in wanted_copies(records, context.policy).items()
+            }
+            self._contents = (key, contents)
         return self._contents[1]
 
     def _wanted(self, name: ClusterName, held: Baselines | None) -> Baselines | None:
@@ -68,7 +100,7 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
         if copy.fleet != self._context.policy.fleet.name:
             return ((), 0)
         await self._recover(name, copy)
-        return (copy.workloads, copy.left_out)
+        return _content(copy.workloads, copy.left_out, copy.settled)
 
     async def _recover(self, name: ClusterName, copy: BaselineCopy) -> None:
         """Journals the baselines from a copy that refers to an entry which the journal lacks.
@@ -81,6 +113,7 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
             if copy.head <= journal.head and journal.marks.get(copy.head, copy.mark) == copy.mark:
                 return
             self._require_review(name, copy)
+            context.demand.note_recovered(copy.settled, context.now())
             event = recovery_entry(
                 name, copy, context.policy, journal.runs.values(), journal.folded.recovered
             )
@@ -110,7 +143,8 @@ class BaselineKeeper(CopyKeeper[WorkloadBaselines]):
                 written_at=context.now().wall,
                 head=journal.head,
                 mark=journal.marks.get(journal.head, ""),
-                workloads=content[0],
+                workloads=tuple(one.baselines for one in content[0] if not one.settled),
+                settled=tuple(one.baselines for one in content[0] if one.settled),
                 left_out=content[1],
             )
         )

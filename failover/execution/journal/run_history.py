@@ -44,7 +44,7 @@ from failover.model.snapshot import Displacement
 from failover.model.suspensions import AddressReason, Suspensions
 from failover.model.time import Now
 from failover.model.values import replace, value_type
-from failover.planner.target.cluster_replicas import MovesAwaitingFailback, has_unrecorded_count
+from failover.planner.target.cluster_replicas import MovesAwaitingFailback, has_unrecorded_count, is_outdated
 
 
 @value_type
@@ -174,6 +174,16 @@ class RunHistory:
             if has_unrecorded_count(records[one.ref], one, inventories, now)
         }
         return replace(moves, records={**moves.records, **again}) if again else moves
+
+    def settled_baselines(
+        self, active: BaselineRecordMap, inventories: Mapping[ClusterName, ClusterInventory], now: Now
+    ) -> BaselineRecordMap:
+        """The records besides the `active` ones, of workloads that still have the baseline at which a run left them."""
+        return {
+            ref: some
+            for ref, some in self._records.items()
+            if ref not in active and not is_outdated(some, inventories, now)
+        }
 
     @cached_property
     def _records(self) -> BaselineRecordMap:

@@ -123,7 +123,8 @@ def recovery_entry(
     """Builds the journal entry that restores baselines from a cluster's copy; None if the journal is newer for every workload.
 
     A workload is skipped if a run or another copy has recorded it since this copy was written. If the copy shows that a
-    workload was at its baseline, the journal drops its records, unless an unfinished run may still change it.
+    workload was at its baseline, but has no counts for it, the journal drops its records, unless an unfinished run may still
+    change it.
     """
     recording = {
         (row.workload, run.opened_at, run.state.final) for run in runs for row in run.plan.resting or ()
@@ -131,7 +132,9 @@ def recovery_entry(
     newer = {ref for ref, opened_at, _ in recording if opened_at > copy.written_at}
     newer |= {one.workload for one in recovered if one.written_at >= copy.written_at}
     changing = {ref for ref, _, ended in recording if not ended}
-    listed = {(one.application, one.workload): one for one in copy.workloads if one.clusters}
+    listed = {
+        (one.application, one.workload): one for one in (*copy.settled, *copy.workloads) if one.clusters
+    }
     taken, at_baseline = [], []
     for application in policy.applications:
         for ref in (one for one in application.workloads_at(cluster) if one not in newer):

@@ -280,7 +280,7 @@ def measure_loss(
         state = fleet.state(rule.cluster, workload.ref)
         if rule.cluster in fleet.sources:
             unknown = unknown or _may_have_run(fleet, rule.cluster, workload)
-            wanted += state.wanted if state else 0
+            wanted += _last_wanted(fleet, rule.cluster, workload, state) if state else 0
             ready += min(state.ready, state.wanted) if state else 0
         elif rule.cluster in without_traffic:
             continue
@@ -288,7 +288,7 @@ def measure_loss(
             kept += state.wanted - replicas_in(waiting.get(rule.cluster, ()))
         elif state and (rule.cluster, application.name) not in fleet.snapshot.away:
             if holds and (verdict := fleet.verdicts.get(rule.cluster)) and verdict.lost:
-                also_lost += state.wanted
+                also_lost += _last_wanted(fleet, rule.cluster, workload, state)
             else:
                 others += state.wanted - fleet.spare(rule.cluster, workload.ref)
     demand = fleet.demands.get((application.name, workload.ref))
@@ -309,6 +309,15 @@ def measure_loss(
     )
 
 
+def _last_wanted(fleet: FleetView, cluster: ClusterName, workload: Workload, state: WorkloadState) -> int:
+    """A lost cluster's replicas. Its inventory in a restored store lacks those that the journal's lost runs added."""
+    record = fleet.moves.records.get(workload.ref, {}).get(cluster)
+    if not (record and record.recovered and record.replicas_write) or is_single_writer(fleet, workload):
+        return state.wanted
+    read_at = fleet.snapshot.now.wall_of(fleet.inventories[cluster].taken_mono)
+    return max(state.wanted, record.set_to) if read_at <= record.replicas_write.at else state.wanted
+
+
 def _may_have_run(fleet: FleetView, cluster: ClusterName, workload: Workload) -> bool:
     """Whether the cluster may have replicas of the workload that no inventory shows."""
     if fleet.was_inspected(cluster, workload.ref):
@@ -327,7 +336,7 @@ def _not_replaced(fleet: FleetView, application: Application, workload: Workload
         if rule.cluster not in fleet.sources:
             total -= fleet.spare(rule.cluster, workload.ref)
         elif state is not None and (rule.cluster, application.name) not in fleet.snapshot.away:
-            total += state.wanted
+            total += _last_wanted(fleet, rule.cluster, workload, state)
     return max(0, total)
 
 

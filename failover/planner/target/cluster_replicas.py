@@ -203,7 +203,7 @@ def has_unrecorded_count(
     """Whether a workload runs a count set by failover that its last record does not show. If so, that record applies again.
 
     This happens when the journal has lost a run, or when a cluster rejoins the placement, either with its old replicas or after
-    its share went to other clusters.
+    its share went to other clusters. A recovered record also overrules the older inventory that a restored store has.
     """
     for rule in workload.placement:
         seen, record = inventories.get(rule.cluster), records.get(rule.cluster)
@@ -215,10 +215,27 @@ def has_unrecorded_count(
                 return True
             if record is not None:
                 return state.wanted == record.set_to and (record.set_to != 0 or record.resting.derived)
-        elif state.wanted != record.set_to and (
-            _owner_of_replicas(record, state, now.wall_of(seen.taken_mono), away=False) is Owner.OURS
-        ):
+        elif state.wanted != record.set_to:
+            owner = _owner_of_replicas(record, state, now.wall_of(seen.taken_mono), away=False)
+            if owner is Owner.OURS or (owner is Owner.STALE and record.recovered):
+                return True
+    return False
+
+
+def is_outdated(
+    records: Mapping[ClusterName, BaselineRecord],
+    inventories: Mapping[ClusterName, ClusterInventory],
+    now: Now,
+) -> bool:
+    """Whether a person or an autoscaler has taken over one of a workload's recorded counts."""
+    for name, record in records.items():
+        seen = inventories.get(name) if record.resting.placement != OUTSIDE else None
+        if record.resting.autoscaled:
             return True
+        if seen and (state := seen.workload(record.resting.workload)) and state.wanted != record.set_to:
+            owner = _owner_of_replicas(record, state, now.wall_of(seen.taken_mono), away=False)
+            if owner in (Owner.PERSON, Owner.AUTOSCALER):
+                return True
     return False
 
 
