@@ -1,4 +1,4 @@
-"""The listed stories that exceed the limit of one avoidable minute, because automation may not apply the remedy."""
+"""Stories that exceed the limit of one avoidable minute, because automation may not apply the remedy."""
 
 import pytest
 
@@ -15,6 +15,7 @@ OVER_A_MINUTE = {
     COLLISION: SINGLE_WRITER,
     DELISTED: SINGLE_WRITER,
     NO_NAMESPACE: "without `traffic: adaptive`, only a person fails back, or moves clients from a cluster whose probe passes",
+    "752222697-lost-changes": "after a restore, the failover waits until a person runs `failover resume` (I28)",
 }
 
 

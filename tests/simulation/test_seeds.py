@@ -47,7 +47,7 @@ def test_what_once_failed_holds(path: Path, request: pytest.FixtureRequest) -> N
     if path.stem in OVER_A_MINUTE:
         assert set(result.intolerable) <= {Intolerable.AVOIDABLE}, result.cost
         expect_over_a_minute(request, path.stem)
-    if UNFIXED.listed(path.stem):
+    if UNFIXED.listed(path.stem) or path.stem in OVER_A_MINUTE:
         assert result.intolerable == [], result.cost
 
 
