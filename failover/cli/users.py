@@ -3,7 +3,8 @@
 import os
 import re
 from collections.abc import Sequence
-from datetime import UTC, datetime
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +17,7 @@ from failover.cli.exit_codes import Stop
 from failover.model.user import Role, User
 from failover.policy import load
 from failover.policy.certificates import read_certificates
-from failover.policy.fields import NAME_PATTERN
+from failover.policy.fields import NAME_PATTERN, parse_duration, quote_value
 from failover.policy.lint.known_names import describe_unknown_name
 from failover.policy.user_document import parse_moment
 from failover.web.new_user import client_file_text, user_document
@@ -42,9 +43,7 @@ def add_user(
     controllers = controllers or (own.controllers if own else ())
     known = next((one for one in policy.users if one.name == name), None)
     file = place.policies / f"user-{name}.yaml"
-    if problem := _usage_problem(
-        name, known, file, role=role, controllers=controllers, expires=expires, rotate=rotate
-    ):
+    if problem := _usage_problem(name, known, file, role=role, controllers=controllers, rotate=rotate):
         raise Stop(exit_codes.USAGE, problem)
     names = [str(one.name) for one in policy.applications]
     for wrong in sorted(set(applications) - set(names)):
@@ -54,7 +53,7 @@ def add_user(
     spec: dict[str, Any] = {
         "role": role and role.value,
         "applications": list(applications),
-        "expires": expires,
+        "expires": expires and _expiry(expires),
         "issued": expires and datetime.now(UTC).isoformat(timespec="seconds"),
     }
     if known is not None:
@@ -85,6 +84,21 @@ def add_user(
         render.line("run `failover policy push` to apply the change")
 
 
+def _expiry(text: str) -> str:
+    """Returns a date as written, or the time at which a duration from now ends. Raises Stop."""
+    with suppress(ValueError):
+        parse_moment(text)
+        return text
+    with suppress(ValueError):
+        if (seconds := parse_duration(text)) >= 1:
+            return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat(timespec="seconds")
+    raise Stop(
+        exit_codes.USAGE,
+        f"--expires: {quote_value(text)} is not a valid date, or a duration from 1s to 366d; "
+        "write 30d, 2030-01-31, or 2030-01-31T18:00:00Z",
+    )
+
+
 def _usage_problem(
     name: str,
     known: User | None,
@@ -92,7 +106,6 @@ def _usage_problem(
     *,
     role: Role | None,
     controllers: Sequence[str],
-    expires: str,
     rotate: bool,
 ) -> str:
     if not re.fullmatch(NAME_PATTERN, name) or name == "automation":
@@ -113,11 +126,6 @@ def _usage_problem(
         return "--role is needed: viewer, responder or admin"
     if not controllers:
         return "--controller is needed: the address of each controller, such as https://east.example.net:7443"
-    try:
-        if expires:
-            parse_moment(expires)
-    except ValueError as error:
-        return f"--expires: {error}"
     return next(filter(None, map(address_problem, controllers)), "")
 
 

@@ -209,6 +209,11 @@ class WorkloadState:
         return max(0, min(self.refused, self.wanted - self.counted))
 
     @property
+    def unready(self) -> int:
+        """Replicas that are not ready, including the new pods that a rollout starts beside ready old ones."""
+        return max(0, (max(self.wanted, self.pods) if self.has_old_pods else self.wanted) - self.ready)
+
+    @property
     def may_run(self) -> bool:
         """Whether the workload has replicas, or pods that have not terminated yet."""
         return bool(self.wanted or self.ready or self.pods or self.stopping)

@@ -2,13 +2,14 @@
 
 import re
 from bisect import bisect_right
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from failover.model.reasons import Problem
-from failover.policy.lookalikes import LINE_LENGTH_MAX, lookalike_note
+from failover.policy.lookalikes import LINE_LENGTH_MAX, MISLEADING_TEXT, is_misleading, lookalike_note
 
 Path_ = tuple[str | int, ...]
 Spot = tuple[int, int, "dict[str, Spot] | list[Spot] | None"]
@@ -128,6 +129,23 @@ class MarkedDocument:
         if missing and path[:-1] in self.partial:
             return True
         return bool(self.holes) and any(path[:length] in self.holes for length in range(len(path) + 1))
+
+
+def lookalike_warnings(marked: MarkedDocument) -> Iterator[Problem]:
+    """Warns of each unquoted value that is not what it looks like."""
+    text = marked.source.text
+
+    def below(value: Any, spot: Spot | None, path: Path_) -> Iterator[Problem]:
+        if spot is None:
+            return
+        if isinstance(value, dict | list):
+            for name, item in value.items() if isinstance(value, dict) else enumerate(value):
+                yield from below(item, _child_spot(spot, name), (*path, name))
+        elif isinstance(value, str) and is_misleading(value) and text[spot[0]] not in "\"'|>":
+            yield marked.problem(path, MISLEADING_TEXT, warning=True)
+
+    if not text.isascii():
+        yield from below(marked.data, marked.spot, ())
 
 
 def value_at(value: Any, *path: str) -> Any:

@@ -15,7 +15,7 @@ from failover.policy.files import (
     find_subfolder,
     read_policy,
 )
-from failover.policy.marked import MarkedDocument, Source, unreadable_document
+from failover.policy.marked import MarkedDocument, Source, lookalike_warnings, unreadable_document
 from failover.policy.parsing import parse
 from failover.policy.teams.push import TeamPush
 from failover.policy.text import odd_space_warning, odd_spaces, with_plain_spaces
@@ -83,6 +83,7 @@ class ReadDocuments:
             found.problems += wrong
             if document is not None:
                 found.parsed.append(document)
+                found.warnings += lookalike_warnings(marked)
             else:
                 found.broken.append(marked)
         return found

@@ -12,7 +12,8 @@ import pytest
 from failover.authority import new_authority, pem_of
 from failover.cli.controller_process import _expiring_certificates
 from failover.cli.directories import Place
-from failover.cli.users import add_user
+from failover.cli.exit_codes import Stop
+from failover.cli.users import _expiry, add_user
 from failover.controller.watches.gap_causes import expiring_credentials
 from failover.lab.fakes.store import InMemoryStore
 from failover.lab.virtual import START, VirtualClock, run_virtual
@@ -86,9 +87,16 @@ def test_the_ca_of_a_single_controller_warns_and_then_pages(
     assert [one.pages for one in found] == pages
 
 
-def test_a_30_day_token_warns_in_its_last_week_even_after_a_rotation(tmp_path: Path) -> None:
+@pytest.mark.parametrize("text", ["30", "0d", "-1d", "400d", "2030-02-30"])
+def test_an_expiry_that_is_no_date_and_no_duration_is_refused(text: str) -> None:
+    with pytest.raises(Stop, match="write 30d"):
+        _expiry(text)
+
+
+@pytest.mark.parametrize("duration", ["", "30d", "720h"])
+def test_a_30_day_token_warns_in_its_last_week_even_after_a_rotation(tmp_path: Path, duration: str) -> None:
     now, place = datetime.now(UTC), Place(state=tmp_path / "state", policies=web_at(tmp_path))
-    for expires in ((now + timedelta(days=30)).isoformat(), ""):
+    for expires in (duration or (now + timedelta(days=30)).isoformat(), ""):
         add_user(
             place,
             "brief",

@@ -69,3 +69,31 @@ def test_a_value_of_a_manifest_keeps_a_stray_character_with_a_warning(tmp_path: 
 def test_an_error_in_a_manifest_names_the_character(tmp_path: Path) -> None:
     web_at(tmp_path, nginx=NGINX.replace("replicas: 9", "replicas: 9\u00a0"))
     assert "U+00A0" in told(tmp_path)[0]
+
+
+@pytest.mark.parametrize(
+    ("field", "words"),
+    [
+        ("bodyContains: \u201cok\u201d", "typographic quote"),
+        ("bodyContains: \u201eit\u2019s ok\u201c", "typographic quote"),
+        ("bodyContains: \u2018ok'", "typographic quote"),
+        ("path: /healthz\u00a0", "U+00A0"),
+        ("paths: [/, /health\u200bz]", "U+200B"),
+        ("bodyContains: '\u201cok\u201d'", ""),
+        ("bodyContains: \u201cShop\u201d isn't 10\u00a0km away", ""),
+    ],
+)
+def test_a_misleading_value_of_a_policy_gets_a_warning(tmp_path: Path, field: str, words: str) -> None:
+    found = warned(web_at(tmp_path, f"  probe:\n    kind: https\n    {field}\n"))
+    assert ("not what it looks like" in found) == bool(words)
+    assert words in found
+
+
+@pytest.mark.parametrize(
+    "pasted", ["image: \u201cnginx:1.29\u201d", "args: [\u2013verbose]", "\u201cimage\u201d: nginx"]
+)
+def test_misleading_text_in_a_manifest_is_accepted_with_a_warning(tmp_path: Path, pasted: str) -> None:
+    more = "" if pasted.startswith("image") else "\n          image: nginx"
+    web_at(tmp_path, nginx=NGINX.replace("image: nginx:1.29", pasted + more))
+    assert objects(tmp_path)
+    assert "not what it looks like" in warned(tmp_path)

@@ -55,7 +55,12 @@ def user_add(
         ),
     ] = None,
     expires: Annotated[
-        str, typer.Option("--expires", metavar="DATE", help="When the user's token expires.")
+        str,
+        typer.Option(
+            "--expires",
+            metavar="WHEN",
+            help="When the user's token expires: a date, or a duration such as 30d.",
+        ),
     ] = "",
     rotate: Annotated[bool, typer.Option("--rotate", help="Give an existing user a second token.")] = False,
     out: Annotated[Path | None, typer.Option("--out", help="The client file. Default: NAME.config.")] = None,

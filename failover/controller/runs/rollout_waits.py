@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 from failover.controller.runs.object_waits import SETTLE_S, ObjectWaits
 from failover.controller.runs.ready_replicas import ReadinessReader
+from failover.controller.runs.step_sentences import why_pods_cannot_start
 from failover.controller.runs.version_trials import VersionTrial, should_serve
 from failover.controller.state.context import Context
 from failover.execution.runs.serving_wait import GIVE_UP_AFTER_S, STRAY_S, Proof
@@ -166,10 +167,20 @@ class RolloutWaits:
             SLOW_STATUS_GRACE_S if all(found.needs_patience for found in lost.values()) else FAILURE_GRACE_S
         )
         if course.lost_since is not None and now - course.lost_since >= lost_s:
-            return _failed(step, _describe_first(lost))
+            return _failed(step, _describe_first(lost) + self._first_cause(lost))
         if not self._is_overdue(run, step, course):
             return None
-        return _failed(step, f"{_describe_first(open_)} after {self._waited_s(run, step):.0f} s")
+        return _failed(
+            step,
+            f"{_describe_first(open_)} after {self._waited_s(run, step):.0f} s{self._first_cause(open_)}",
+        )
+
+    def _first_cause(self, unready: SeenReadiness) -> str:
+        """Why the pods of the first object cannot start, in brackets; "" if no cause is known."""
+        cluster, ref = next(iter(unready))
+        seen = self._context.observed.inventories.get(cluster)
+        cause = why_pods_cannot_start(seen.workload(ref.workload)) if seen and ref.workload else ""
+        return f" ({cause})" if cause else ""
 
     def _waited_s(self, run: Run, step: WaitReadyStep) -> float:
         return (self._context.now().wall - wait_began(run, step)).total_seconds()

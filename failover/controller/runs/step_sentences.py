@@ -6,7 +6,9 @@ from typing import TYPE_CHECKING
 
 from failover.execution.runs.step_gate import wait_began
 from failover.model.database_steps import DatabaseStep, RestartStep, WaitDatabaseStep, WaitServedStep
+from failover.model.inventory import WaitCause, WorkloadState
 from failover.model.journal import Run, StepProgress, StepState
+from failover.model.objects import object_of
 from failover.model.steps import (
     ChangeRecordsStep,
     CronJobMoveStep,
@@ -37,7 +39,7 @@ def describe_step(
     """What a step does or waits for. Times are absolute."""
     if isinstance(step, WaitReadyStep) and (step.rollout or step.soak_s):
         serves = ", and the version must serve" if step.targets and not step.soak_s else ""
-        yield f"{step.application}: {step.reason}{serves}"
+        yield f"{step.application}: {step.reason}{serves}{rollout_obstacle(step, world)}"
     elif isinstance(step, WriterMoveStep | CronJobMoveStep):
         yield f"{step.application}: {step.reason}{f' ({progress.note})' if progress.not_before else ''}"
     elif isinstance(step, WaitDatabaseStep | WaitServedStep):
@@ -71,6 +73,31 @@ def describe_step(
         yield f"verifies zone {step.zone} at {f'{count} name servers' if count else 'every name server'}"
     else:
         yield f"changes zone {step.zone}"
+
+
+def rollout_obstacle(step: WaitReadyStep, world: "ObservedFleet | None") -> str:
+    """The end of a sentence that says why new pods cannot start, or else how far an unfinished rollout is; or ""."""
+    rolling = [
+        (cluster, state)
+        for cluster, ref, _ in step.targets
+        if world is not None
+        and (seen := world.inventories.get(cluster)) is not None
+        and (state := seen.workload(ref)) is not None
+        and state.exists
+        and state.rollout.blocks_deploy
+    ]
+    for cluster, state in rolling:
+        if cause := why_pods_cannot_start(state):
+            return f", but a pod of {object_of(state.ref)} cannot start in {cluster}: {cause}"
+    return next((f" ({object_of(one.ref)} in {at}: {one.rollout.detail})" for at, one in rolling), "")
+
+
+def why_pods_cannot_start(state: WorkloadState | None) -> str:
+    """The newest cause in the words of Kubernetes, or "". It has no semicolon, which separates the waits of a run."""
+    for row in reversed(state.waiting or ()) if state is not None else ():
+        if row.cause is not WaitCause.STARTING:
+            return ": ".join(filter(None, (row.reason, row.message))).replace("; ", ", ")
+    return ""
 
 
 def _ready_of(step: WaitReadyStep, world: "ObservedFleet") -> int:

@@ -26,14 +26,14 @@ def waiting_rows(
     return [
         {
             "workload": to_plain(state.ref),
-            "replicas": min(item.replicas, state.wanted - state.ready),
+            "replicas": min(item.replicas, state.unready),
             "cause": item.cause.value,
             "since": _since(item, now),
             "reason": item.reason,
             "message": item.message,
         }
         for state in states
-        if state is not None and state.wanted > state.ready
+        if state is not None and state.unready
         for item in state.waiting or ()
         if item.cause is not WaitCause.STARTING
     ]

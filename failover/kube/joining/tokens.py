@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import Any
 
 from failover.kube.connection.config import ClusterConfig, token_claims
+from failover.kube.connection.responses import NoSuchPath
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import FENCE_NAMESPACE
 from failover.kube.joining.owner import ACCOUNT_PATH, FLEET_ANNOTATION, TOKEN, TOKEN_SECRET, OwnedCluster
@@ -25,7 +26,14 @@ async def make_token(cluster: OwnedCluster, lasting_s: int | None) -> str:
     """Returns a token that the cluster accepts. It expires only if `lasting_s` is given. Raises TargetError."""
     if lasting_s is not None:
         wanted = {"spec": {"expirationSeconds": lasting_s}}
-        answer = await cluster.transport.send("POST", f"{ACCOUNT_PATH}/token", wanted)
+        try:
+            answer = await cluster.transport.send("POST", f"{ACCOUNT_PATH}/token", wanted)
+        except NoSuchPath:
+            sentence = (
+                "the cluster issues no expiring tokens, because its API server, or a proxy in front of it, "
+                "does not serve the TokenRequest API (404 for serviceaccounts/token): join without `--token-for`"
+            )
+            raise LocalFault(sentence, target=cluster.config.name) from None
         return str(answer["status"]["token"])
     token = await _token_of_secret(cluster)
     if await is_refused(cluster, token):  # an earlier account's, or signed with an earlier key

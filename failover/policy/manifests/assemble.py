@@ -104,7 +104,13 @@ def _build_manifests(
     bodies = _ManifestBuilder(made, index, scopes, whole=whole)
     objects = [bodies.manifest(read) for read in made.written.values()]
     made.note(bodies.problems)
-    once, problems = single_cluster_cron_jobs(objects, scopes, made.written, clusters=len(made.clusters))
+    once, problems = single_cluster_cron_jobs(
+        objects,
+        scopes,
+        made.written,
+        clusters=len(made.clusters),
+        awaits_suspension=item.document.spec.resume_cron_jobs == "when-suspended",
+    )
     made.note(problems)
     if index is None:
         return made

@@ -25,6 +25,7 @@ def single_cluster_cron_jobs(
     written: Mapping[ObjectRef, ValidatedObject],
     *,
     clusters: int,
+    awaits_suspension: bool,
 ) -> tuple[set[ObjectRef], list[Problem]]:
     """Returns the CronJobs to run in only one cluster, and warnings. `clusters` is the number of clusters with the manifests.
 
@@ -39,9 +40,10 @@ def single_cluster_cron_jobs(
             if clusters != 1 and "startingDeadlineSeconds" not in (json.loads(item.body).get("spec") or {}):
                 sentence = (
                     "has no `startingDeadlineSeconds`, so a cluster that returns from an outage starts a missed Job "
-                    "that another cluster has already run: set this field, for example to 120. If a Job must never "
-                    "run twice, also set `resumeCronJobs: when-suspended` in the Application"
+                    "that another cluster has already run: set this field, for example to 120"
                 )
+                if not awaits_suspension:
+                    sentence += ". If a Job must never run twice, also set `resumeCronJobs: when-suspended` in the Application"
         elif scopes.get(item.ref) is JobScope.ONCE and len(suspended) > 1:
             sentence = (
                 "this CronJob will not move in a failover, because `overrides` decide in which "

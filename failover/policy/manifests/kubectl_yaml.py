@@ -14,7 +14,7 @@ import yaml
 
 from failover.model.reasons import Problem
 from failover.policy.fields import quote_value
-from failover.policy.lookalikes import INVISIBLE
+from failover.policy.lookalikes import MISLEADING_TEXT, STRAY, is_misleading
 from failover.policy.marked import MarkedDocument, Spot
 from failover.policy.scalars import KUBERNETES, kubernetes_key, kubernetes_value
 from failover.policy.yaml_reader import TextReader, TooDeep
@@ -33,8 +33,6 @@ _TYPES: dict[str, tuple[type, ...]] = {
 }
 _JSON_ESCAPE = re.compile(r"\\u[dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA-F]{2}|\\.")
 _SPACE = re.compile(r"\s*")
-_STRAY = re.compile(f"(^-?|:)[{INVISIBLE}]|[{INVISIBLE}]$")
-"""An invisible character where a space would be YAML's syntax."""
 
 
 def read_documents(name: str, text: str) -> tuple[list[MarkedDocument], list[Problem], list[Problem]]:
@@ -68,7 +66,7 @@ def _join_surrogates(match: re.Match[str]) -> str:
 
 
 def _has_stray_character(scalar: Any) -> bool:
-    return not (scalar.style or scalar.value.isascii()) and _STRAY.search(scalar.value) is not None
+    return not (scalar.style or scalar.value.isascii()) and STRAY.search(scalar.value) is not None
 
 
 class _KubectlReader(TextReader):
@@ -124,8 +122,8 @@ class _KubectlReader(TextReader):
         tag, event.tag = event.tag, None
         if tag is None:
             value = super()._scalar(event, at)
-            if _has_stray_character(event):
-                self._warn(at, "this text is not what it looks like: retype it, or put it in quotes")
+            if not event.style and is_misleading(event.value):
+                self._warn(at, MISLEADING_TEXT)
         elif tag.startswith(_YAML_TAG_PREFIX):
             event.style = '"'
             value = self._tagged_value(

@@ -307,5 +307,9 @@ def test_a_cron_job_is_due_once_if_the_policy_says_so_and_its_manifest_lets_it(
     assert ("runs in every cluster" in warned(folder)) == warns
     assert ("startingDeadlineSeconds" in warned(folder)) == once
     if once:
+        assert "resumeCronJobs" in warned(folder)
+        web_at(tmp_path, f"{IN_SHOP}  jobs: once\n  resumeCronJobs: when-suspended\n", all=text)
+        assert "startingDeadlineSeconds" in warned(folder)
+        assert "resumeCronJobs" not in warned(folder)
         text = thing("CronJob", "invoices", "batch/v1", spec={**spec, "startingDeadlineSeconds": 120})
         assert "startingDeadlineSeconds" not in warned(web_at(tmp_path, f"{IN_SHOP}  jobs: once\n", all=text))
