@@ -167,19 +167,21 @@ class RolloutWaits:
             SLOW_STATUS_GRACE_S if all(found.needs_patience for found in lost.values()) else FAILURE_GRACE_S
         )
         if course.lost_since is not None and now - course.lost_since >= lost_s:
-            return _failed(step, _describe_first(lost) + self._first_cause(lost))
+            return _failed(step, _describe_first(lost) + self._first_cause(run, step, lost))
         if not self._is_overdue(run, step, course):
             return None
         return _failed(
             step,
-            f"{_describe_first(open_)} after {self._waited_s(run, step):.0f} s{self._first_cause(open_)}",
+            f"{_describe_first(open_)} after {self._waited_s(run, step):.0f} s{self._first_cause(run, step, open_)}",
         )
 
-    def _first_cause(self, unready: SeenReadiness) -> str:
+    def _first_cause(self, run: Run, step: WaitReadyStep, unready: SeenReadiness) -> str:
         """Why the pods of the first object cannot start, in brackets; "" if no cause is known."""
         cluster, ref = next(iter(unready))
-        seen = self._context.observed.inventories.get(cluster)
-        cause = why_pods_cannot_start(seen.workload(ref.workload)) if seen and ref.workload else ""
+        if ref.workload is None:
+            return ""
+        state = self._context.observed.workload_since(cluster, ref.workload, wait_began(run, step))
+        cause = why_pods_cannot_start(state)
         return f" ({cause})" if cause else ""
 
     def _waited_s(self, run: Run, step: WaitReadyStep) -> float:

@@ -39,7 +39,7 @@ def describe_step(
     """What a step does or waits for. Times are absolute."""
     if isinstance(step, WaitReadyStep) and (step.rollout or step.soak_s):
         serves = ", and the version must serve" if step.targets and not step.soak_s else ""
-        yield f"{step.application}: {step.reason}{serves}{rollout_obstacle(step, world)}"
+        yield f"{step.application}: {step.reason}{serves}{_rollout_obstacle(run, step, world) if world else ''}"
     elif isinstance(step, WriterMoveStep | CronJobMoveStep):
         yield f"{step.application}: {step.reason}{f' ({progress.note})' if progress.not_before else ''}"
     elif isinstance(step, WaitDatabaseStep | WaitServedStep):
@@ -75,19 +75,18 @@ def describe_step(
         yield f"changes zone {step.zone}"
 
 
-def rollout_obstacle(step: WaitReadyStep, world: "ObservedFleet | None") -> str:
+def _rollout_obstacle(run: Run, step: WaitReadyStep, world: "ObservedFleet") -> str:
     """The end of a sentence that says why new pods cannot start, or else how far an unfinished rollout is; or ""."""
     rolling = [
         (cluster, state)
         for cluster, ref, _ in step.targets
-        if world is not None
-        and (seen := world.inventories.get(cluster)) is not None
+        if (seen := world.inventories.get(cluster)) is not None
         and (state := seen.workload(ref)) is not None
         and state.exists
         and state.rollout.blocks_deploy
     ]
     for cluster, state in rolling:
-        if cause := why_pods_cannot_start(state):
+        if cause := why_pods_cannot_start(world.workload_since(cluster, state.ref, wait_began(run, step))):
             return f", but a pod of {object_of(state.ref)} cannot start in {cluster}: {cause}"
     return next((f" ({object_of(one.ref)} in {at}: {one.rollout.detail})" for at, one in rolling), "")
 

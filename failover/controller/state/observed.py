@@ -6,6 +6,7 @@ Each has its own task, so that none waits for another. A failed read keeps the l
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import nullcontext, suppress
+from datetime import datetime
 from functools import partial
 from typing import TypeVar
 
@@ -500,6 +501,13 @@ class ObservedFleet:
         if (seen := self.inventories.get(cluster)) is not None and seen.cron_job(state.ref) != state:
             others = (one for one in seen.cron_jobs if one.ref != state.ref)
             self.inventories[cluster] = replace(seen, cron_jobs=(*others, state))
+
+    def workload_since(self, cluster: ClusterName, ref: WorkloadRef, since: datetime) -> WorkloadState | None:
+        """The workload's state, or None if its pods were last read before `since`."""
+        seen = self.inventories.get(cluster)
+        if seen is None or self._ports.clock.now().wall_of(seen.taken_mono) < since:
+            return None
+        return seen.workload(ref)
 
     def note_workloads(self, cluster: ClusterName, states: Sequence[WorkloadState]) -> None:
         """Update the inventory with newer states of some workloads."""
