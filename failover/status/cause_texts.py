@@ -13,7 +13,7 @@ from failover.status.of_applications import STOP_REVERTS, reverted_applications,
 from failover.status.of_cron_jobs import CRON_JOB_STRANDED
 from failover.status.of_databases import NO_WRITER
 from failover.status.of_outages import blocking_cordons
-from failover.status.shortage_remedies import shortage_remedy
+from failover.status.shortage_remedies import shed_note, shortage_remedy
 from failover.status.times import seconds_of
 
 SUMMARY_MAX, NAMED = 200, 3
@@ -209,9 +209,14 @@ def _is_scaled_too_low(application: ApplicationRow) -> bool:
 
 def _overload_advice(status: Status, name: str) -> CauseAdvice:
     remedies = (shortage_remedy(status, one) for one in status["applications"] if one["name"] == name)
+    shed = next((shed_note(one) for one in status["applications"] if one["name"] == name), "")
     if remedy := next(remedies, None):
-        return CauseAdvice("", remedy.command, "not-enough-room")
-    doing = "Add capacity or shed load: moving more clients would make it worse."
+        return CauseAdvice(shed, remedy.command, "not-enough-room")
+    doing = (
+        f"{shed} Add capacity, or fail back after the recovery."
+        if shed
+        else "Add capacity or shed load: moving more clients would make it worse."
+    )
     return CauseAdvice(doing, f"failover explain {name}", "not-enough-room")
 
 

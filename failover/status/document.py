@@ -348,6 +348,8 @@ class ApplicationRow(TypedDict):
     fences: list[Details]
     unread: NotRequired[list[str]]
     torn: NotRequired[str]
+    shed_for: NotRequired[list[str]]
+    """The applications that use the capacity of its shed replicas."""
     placement: NotRequired[Details]
     owed: NotRequired[list[Pending]]
     intended: NotRequired[DesiredRow | None]

@@ -25,7 +25,7 @@ from failover.status.document import (
 from failover.status.of_controllers import grant_commands
 from failover.status.older_statuses import is_dropped
 from failover.status.outages import UNFINISHED_STATES, OutagePlace
-from failover.status.shortage_remedies import FIXED_BY_SYNC, is_changing_replicas, shortage_remedy
+from failover.status.shortage_remedies import FIXED_BY_SYNC, is_changing_replicas, shed_note, shortage_remedy
 from failover.status.times import seconds_of
 from failover.status.waiting import waiting_notes
 
@@ -265,6 +265,7 @@ def replica_conditions(status: Status) -> Iterator[Condition]:
                 "not-ready",
                 name,
                 commands=(f"failover explain {name}",),
+                doing=shed_note(item),
                 ready=item["ready"],
                 wanted=item["wanted"],
             )

@@ -2,6 +2,7 @@
 
 from typing import NamedTuple
 
+from failover.model.text import join_abbreviated
 from failover.status.document import ApplicationRow, MoveRow, Status
 from failover.status.failback_readiness import SKIPS_STABLE, failback_wait_reason
 from failover.status.outages import UNFINISHED_STATES
@@ -36,6 +37,15 @@ def shortage_remedy(status: Status, application: ApplicationRow) -> ShortageReme
             f"failover rebalance --application {name}",
         )
     return None
+
+
+def shed_note(application: ApplicationRow) -> str:
+    """Says for which applications this one was scaled down; "" if it was not."""
+    if not (borrowers := application.get("shed_for")):
+        return ""
+    return (
+        f"A failover scaled {application['name']} down to free capacity for {join_abbreviated(borrowers, 3)}."
+    )
 
 
 def is_changing_replicas(status: Status) -> bool:

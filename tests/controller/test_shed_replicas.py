@@ -3,8 +3,13 @@
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from typing import Any
+
+import pytest
 
 from failover.controller.decisions.offered_commands import request_of_command
+from failover.controller.status.drift_rows import with_lacking_replicas
+from failover.execution.journal.run_history import RunHistory
 from failover.lab.simulation.expectations import ChangeRecorder
 from failover.lab.simulation.fleet import MAIN_WORKLOADS, SHAPES
 from failover.lab.simulation.scenario_file import Script
@@ -13,9 +18,11 @@ from failover.lab.simulation.waiting import wait_until_healthy
 from failover.lab.simulation.world import PACE, SimulatedWorld
 from failover.lab.virtual import run_virtual
 from failover.model.plan import RunKind
+from failover.model.policy import OnShortage
 from failover.status.causes import causes_of
 from failover.status.conditions import conditions_of
 from failover.status.suggested_commands import suggest_commands
+from tests.planner.fleet import THREE, WALL, World, application, finished_run, ref, state, workload
 
 
 @asynccontextmanager
@@ -95,3 +102,35 @@ def test_replacements_that_outlast_an_urgent_return_give_borrowed_capacity_back_
             assert removal.plan.ends_preparation
 
     run_virtual(story())
+
+
+@pytest.mark.parametrize("traffic", ["adaptive", "after-capacity"])
+def test_status_counts_shed_replicas_as_needed_and_names_the_borrower(traffic: str) -> None:
+    async def story() -> None:
+        async with after_the_outage(traffic) as world:
+            status = world.acting.controller.status()
+            row = next(one for one in status["applications"] if one["name"] == "ledger")
+            assert (row["ready"], row["wanted"]) == (4 + 1, 12 + 1), "the main workload and the single writer"
+            first = causes_of(status, conditions_of(status, world.clock.now().wall.timestamp()))[0]
+            assert first.doing.startswith("A failover scaled ledger down to free capacity for shop.")
+            assert "shed load" not in first.doing
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("on_shortage", [OnShortage.SHED, OnShortage.PARTIAL])
+def test_unplaced_replicas_are_still_needed_after_the_run(on_shortage: OnShortage) -> None:
+    late = application("late", workloads=(workload("late"),), dns=(), tier=9, on_shortage=OnShortage.PARTIAL)
+    world = World(applications=[application(tier=1, on_shortage=on_shortage), late])
+    for name in THREE:
+        world.hold(
+            name, state(ref(), 4), state(ref("late"), 4), room=0 if on_shortage is OnShortage.SHED else 2
+        )
+    plan = world.lose("west", by_person=True)
+    assert plan.applications[1].unplaced == 4
+    run = finished_run(plan, plan.steps, "run-1", WALL)
+    row: Any = {"name": "late", "wanted": 4, "intended": {"replicas": 12}}
+    found = with_lacking_replicas(row, RunHistory((run,), world.policy))
+    assert found["wanted"] == 12
+    assert found.get("shed_for") == (["shop"] if on_shortage is OnShortage.SHED else None)
+    assert with_lacking_replicas(row, RunHistory((), world.policy)) == row

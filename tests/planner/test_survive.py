@@ -8,7 +8,9 @@ from failover.cli.render import Format
 from failover.cli.views.survivability import show
 from failover.controller.status.survivability import survivability_row
 from failover.model.ids import Domain, DomainKind
+from failover.model.plan import RunKind
 from failover.model.policy import OnShortage
+from failover.model.resources import Resources
 from failover.model.verdict import VerdictKind
 from failover.planner import survivability
 from failover.planner.what_if.survival import LossOutcome
@@ -253,3 +255,25 @@ def test_it_says_what_the_loss_of_global_accelerators_api_means() -> None:
     policy = replace(world.policy, zones=(replace(world.policy.zones[0], provider="global-accelerator"),))
     (note,) = survivability_row(survivability(world.snapshot, policy))["notes"]
     assert "us-west-2" in note
+
+
+@pytest.mark.parametrize(("capacity", "small_missing"), [(26, 0), (21, 2), (20, 4)])
+def test_small_replicas_use_the_fragments_that_shedding_leaves(capacity: int, small_missing: int) -> None:
+    large = Resources(cpu_m=1000, memory=100, pods=1)
+    others = [
+        application(name, workloads=(workload(name),), dns=(), tier=tier, on_shortage=OnShortage.PARTIAL)
+        for name, tier in (("small", 5), ("late", 9))
+    ]
+    world = World(applications=[application(tier=1, on_shortage=OnShortage.SHED), *others])
+    for name in THREE:
+        states = state(ref(), 8, requests=large), state(ref("late"), 8, requests=large)
+        world.hold(name, *states, state(ref("small"), 4), room=capacity)
+        seen, whole = world.inventories[name], Resources(cpu_m=10_000, memory=10_000, pods=100)
+        world.inventories[name] = replace(seen, nodes=tuple(replace(one, whole=whole) for one in seen.nodes))
+    outcome = of(world, DomainKind.REGION, "west")
+    missing = {one.application: one.missing for one in outcome.short}
+    assert (missing.pop("small", 0), missing) == (small_missing, {"late": 12})
+    assert (outcome.replaced, outcome.unplaced, outcome.shed) == (12 - small_missing, 8 + small_missing, 4)
+    world.judge("west", VerdictKind.DOWN)
+    early = {one.application: one.unplaced for one in world.plan(RunKind.PREPARATION, "west").applications}
+    assert early["small"] == small_missing

@@ -17,7 +17,7 @@ from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.starting import is_first_deploy, starting_clusters
 from failover.controller.status.addresses import dead_address_rows
 from failover.controller.status.cron_jobs import stranded_cron_jobs
-from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows
+from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows, with_lacking_replicas
 from failover.controller.status.history_rows import HistoryRows
 from failover.controller.status.not_returned import not_returned
 from failover.controller.status.placement import survives_row
@@ -388,7 +388,7 @@ def _application_rows(
     placements = kept.placements(context.history, dict(context.windows()))
     incomplete = {one["application"]: one["sentence"] for one in differences if one["code"] == "torn"}
     single_writers = observed.single_by_volume()
-    return [
+    found: list[rows.ApplicationRow] = [
         {
             **_application_row(
                 item, judgement, observed, moves, published[item.name], desired.get(item.name), now
@@ -413,6 +413,7 @@ def _application_rows(
         }
         for item in context.policy.applications
     ]
+    return [with_lacking_replicas(row, context.history) for row in found]
 
 
 def _application_row(

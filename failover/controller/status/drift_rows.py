@@ -11,6 +11,7 @@ from failover.controller.state.stopped import stops_or_starts
 from failover.controller.status.published import published_clusters
 from failover.controller.status.shortages import KnownShortages
 from failover.controller.status.start_time import StableStartTime
+from failover.execution.journal.run_history import RunHistory
 from failover.execution.runs.fold import may_have_applied
 from failover.model.codec import to_plain
 from failover.model.deletion import runs_pods
@@ -173,6 +174,16 @@ def _desired_state_row(found: DesiredState) -> document.DesiredRow:
 
 def _shortage_row(one: OverloadedCluster) -> document.StarvedRow:
     return document.StarvedRow(cluster=one.cluster, ready=one.ready, needed=one.needed, stuck=one.stuck)
+
+
+def with_lacking_replicas(row: document.ApplicationRow, history: RunHistory) -> document.ApplicationRow:
+    """Counts shed and unplaced replicas as needed, although no cluster is asked to run them."""
+    name, desired = ApplicationName(row["name"]), row.get("intended")
+    if borrowers := history.shed_for.get(name):
+        row = {**row, "shed_for": sorted(borrowers)}
+    if desired and (borrowers or name in history.left_unplaced):
+        row = {**row, "wanted": max(row["wanted"], desired["replicas"])}
+    return row
 
 
 def unlisted_rows(context: Context) -> list[document.UnlistedRow]:

@@ -154,6 +154,21 @@ class RunHistory:
         return found
 
     @cached_property
+    def shed_for(self) -> dict[ApplicationName, set[ApplicationName]]:
+        """By application: the others that still use the capacity of its shed replicas."""
+        found: dict[ApplicationName, set[ApplicationName]] = {}
+        for borrower, rows in self.borrowed.items():
+            for row in rows:
+                found.setdefault(row.owner, set()).add(borrower)
+        return found
+
+    @cached_property
+    def left_unplaced(self) -> frozenset[ApplicationName]:
+        """The applications whose replicas a move awaiting failback could not all place."""
+        parts = (part for item in self.displacements for part in item.plan.applications)
+        return frozenset(part.application for part in parts if part.unplaced)
+
+    @cached_property
     def written(self) -> tuple[RecordSet, ...]:
         return written_records(self.runs)
 

@@ -9,6 +9,8 @@ might need another cluster, or if new nodes in a preferred cluster take priority
 from collections.abc import Mapping, Sequence
 
 from failover.model.ids import ClusterName
+from failover.model.plan import RunKind
+from failover.model.policy import OnShortage
 from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, PlacementRequest, demand_key, placement_requests
@@ -19,6 +21,9 @@ from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import without_later_groups
 from failover.planner.together.groups import Group, groups_of
 from failover.planner.together.placing import place_together
+
+PRESCALED_CASES_MAX = 20_000
+"""Limit on workloads times losses whose pre-scaling is planned. Further losses keep the engine's more cautious figures."""
 
 
 @value_type
@@ -69,9 +74,10 @@ def simulate_losses(
         if kept_replicas(fleet, case, rule.cluster, survey=True)
     }
     found: dict[frozenset[ClusterName], SimulatedLoss] = {}
-    results = []
+    results, plans_left = [], max(1, PRESCALED_CASES_MAX // max(1, len(cases)))
     for answer in answers:
         sites = frozenset(ClusterName(site) for site in answer.domain.sites)
+        prescales = sites not in found and answer.crowded_out and plans_left
         if sites not in found and (
             sites & before_new_nodes
             or any(_may_need_new_cluster(fleet, group, whole, sites, answer) for group, whole in serving)
@@ -80,6 +86,9 @@ def simulate_losses(
         elif sites not in found:
             lost = sum(kept_replicas(fleet, case, name, survey=True) for case in each for name in sites)
             found[sites] = SimulatedLoss(survival=answer, capacity_lost=lost)
+        if prescales:
+            plans_left -= 1
+            found[sites] = _with_prescaling(fleet, sites, found[sites], cases, free)
         results.append(replace(found[sites], survival=replace(found[sites].survival, domain=answer.domain)))
     return results
 
@@ -102,6 +111,35 @@ def _may_need_new_cluster(
         demand_key(group.application.name, ref) for ref in group.least
     }
     return not whole - sites or bool(short and set(group.clusters) - whole)
+
+
+def _with_prescaling(
+    fleet: FleetView,
+    sites: frozenset[ClusterName],
+    loss: SimulatedLoss,
+    cases: Mapping[str, PlacementRequest],
+    free: FreeCapacity,
+) -> SimulatedLoss:
+    """Counts the small replicas that fit the nodes beside those of higher tiers before anything is shed.
+
+    The run that sheds does not place them. Pre-scaling does, or else the next run.
+    """
+    answer = loss.survival
+    prescaling = replace(fleet, request=replace(fleet.request, run_kind=RunKind.PREPARATION))
+    early = _simulate_evacuation(prescaling, sites, answer, free).survival
+    missing, lost, left = dict(answer.victims), dict(early.losses), dict(early.victims)
+    for key in answer.crowded_out:
+        holds = key in left and cases[key].application.on_shortage is OnShortage.HOLD
+        if 0 < missing.get(key, 0) <= lost.get(key, 0) and not holds:
+            missing[key] = min(missing[key], left.get(key, 0))
+    placed = sum(number - missing[key] for key, number in answer.victims)
+    survival = replace(
+        answer,
+        replaced=answer.replaced + placed,
+        unplaced=answer.unplaced - placed,
+        victims=tuple((key, number) for key, number in missing.items() if number),
+    )
+    return replace(loss, survival=survival)
 
 
 def _simulate_evacuation(

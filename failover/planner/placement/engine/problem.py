@@ -218,6 +218,8 @@ class Survival:
     headroom: float
     victims: tuple[tuple[str, int], ...] = ()
     losses: tuple[tuple[str, int], ...] = ()
+    crowded_out: tuple[str, ...] = ()
+    """Victims that shed nothing and may still fit a site that sheds: the engine writes off the free fragments of its nodes."""
 
     @property
     def survives(self) -> bool:

@@ -12,6 +12,7 @@ from failover.planner.placement.engine.arrays import Ints, PreparedProblem
 from failover.planner.placement.engine.problem import EngineProblem, SiteGroup, Survival
 from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import Engine
+from failover.planner.placement.engine.state import rows_of_demands
 
 
 def survivability(
@@ -46,7 +47,18 @@ def lose_domain(engine: Engine, domain: SiteGroup, *, losses: bool = False) -> S
         headroom=headroom,
         victims=_by_key(prepared, missing),
         losses=_by_key(prepared, lost) if losses else (),
+        crowded_out=_crowded_out(placement),
     )
+
+
+def _crowded_out(placement: ArraySolution) -> tuple[str, ...]:
+    if not placement.given:
+        return ()
+    state, prepared = placement.state, placement.prepared
+    shed = [item.row for item in placement.given if item.replicas]
+    rows, _ = rows_of_demands(prepared, np.setdiff1d(np.flatnonzero(state.missing), prepared.demand[shed]))
+    rows = rows[np.isin(prepared.site[rows], prepared.site[shed]) & (state.room(rows) > 0)]
+    return tuple(prepared.demands[at].key for at in np.unique(prepared.demand[rows]).tolist())
 
 
 def _by_key(prepared: PreparedProblem, replicas: Ints) -> tuple[tuple[str, int], ...]:
