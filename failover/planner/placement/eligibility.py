@@ -12,6 +12,9 @@ from failover.planner.clients.needs import clients_in
 from failover.planner.fleet_view import FleetView
 from failover.planner.presence import Presence, presence_in
 
+LULL_S = 120.0
+"""Probes can miss occasional errors for this long by chance."""
+
 
 def target_refusals(fleet: FleetView) -> dict[ClusterName, Refusal | None]:
     """For every cluster of the fleet: None if it is eligible, else the reason why not."""
@@ -61,14 +64,26 @@ def _degraded_while_away(fleet: FleetView, application: Application) -> dict[Clu
     """A drained cluster gets no checks, so after a loss the cluster's own probe stands in for them."""
     if not (fleet.unplanned and fleet.snapshot.away) or application.name in fleet.needs_failing:
         return {}
-    limit = fleet.policy.fleet.timing.objective.errors_percent
     return {
-        name: f"{verdict.missed_percent:g} % of the cluster's recent probes failed or were too slow"
+        name: why
         for name in application.clusters
-        if (verdict := fleet.verdicts.get(name)) and fleet.carries(name)
-        if verdict.kind is VerdictKind.DEGRADED or verdict.missed_percent > limit
+        if fleet.carries(name) and (why := _why_degraded(fleet, name))
         if presence_in(fleet, application, name) is Presence.AWAY and _is_as_drained(fleet, application, name)
     }
+
+
+def _why_degraded(fleet: FleetView, name: ClusterName) -> str:
+    if (verdict := fleet.verdicts.get(name)) is None:
+        return ""
+    limit = fleet.policy.fleet.timing.objective.errors_percent
+    if verdict.kind is VerdictKind.DEGRADED or verdict.missed_percent > limit:
+        return f"{verdict.missed_percent:g} % of the cluster's recent probes failed or were too slow"
+    if (fleet.snapshot.now.wall - verdict.since).total_seconds() < LULL_S and any(
+        name in one.plan.sources and (name, VerdictKind.DEGRADED) in one.plan.verdicts
+        for one in fleet.snapshot.displacements
+    ):
+        return f"the cluster was DEGRADED when its clients left, and has passed its probes for under {LULL_S:g} s"
+    return ""
 
 
 def _is_as_drained(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
