@@ -162,7 +162,7 @@ def deletes_by_label() -> list[Patch]:
             "_change",
             lambda self, step, state: replace(real(self, step, state), uid=state.uid),
         ),
-        (permits, "_matches_step", lambda change, step: True),
+        (permits, "_matches_step", lambda *_: True),
         (object_rules, "_removal_refusals", nothing),
     ]
 
