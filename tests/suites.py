@@ -188,6 +188,7 @@ QUICK = (
     "docs/test_pages.py::test_every_",
     "docs/test_pages_about_the_example.py",
     f"{_SCENARIO}[region-loss]",
+    "simulation/test_oracles_bite.py::test_a_mutant_takes_the_arguments",
     "simulation/test_oracles_bite.py::test_every_invariant_is_seen_to_bite",
 )
 """Exceptions from the entries above."""

@@ -1,5 +1,6 @@
 """Every oracle catches the controller that breaks its invariant; an oracle that nothing breaks proves nothing."""
 
+import inspect
 import warnings
 from pathlib import Path
 
@@ -121,14 +122,14 @@ CAUGHT = (
     ("empties-a-published-cluster", "I56", 39),
     ("trusts-any-owner", "I41", 8),
     ("proves-in-the-plan-alone", "I41", 72),
-    ("deletes-and-goes-on", "I42", 8),
+    ("deletes-and-goes-on", "I42", 16),
     ("counts-steps-alone", "I42", 8),
     ("knows-only-its-runs", "I43", 1),
     ("overlooks-names", "I44", 1),
     ("keeps-a-substitute", "I44", 1),
     ("rests-lopsided", "I44", 6),
     ("keeps-raised-limits", "I44", 111),
-    ("outbox-in-memory", "I45", 5),
+    ("outbox-in-memory", "I45", 13),
     ("leaves-the-volumes", "I47", 9_000_001),
     ("silence-is-a-fence", "I48", 9_000_001),
     ("trusts-the-copy", "I49", 9_000_001),
@@ -291,3 +292,14 @@ def test_a_mutant_leaves_the_shipped_code_as_it_was() -> None:
         with mutant.alive():
             pass
         assert [(owner, name, owner.__dict__.get(name)) for owner, name, _ in before] == before
+
+
+def test_a_mutant_takes_the_arguments_of_what_it_replaces() -> None:
+    """Otherwise it only crashes, and its hunt plays many seeds in vain."""
+    for mutant in (*MUTANTS, *ADAPTIVE_MUTANTS):
+        for owner, name, patch in mutant.patches():
+            if inspect.isfunction(real := getattr(owner, name)) and inspect.isfunction(patch):
+                given = inspect.signature(real).parameters.values()
+                positional = (one for one in given if one.kind <= one.POSITIONAL_OR_KEYWORD)
+                named = {one.name: one for one in given if one.kind is one.KEYWORD_ONLY}
+                inspect.signature(patch).bind(*positional, **named)

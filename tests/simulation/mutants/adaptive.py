@@ -5,6 +5,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+from failover.controller.state.services import Services
 from failover.execution.guards import admission, permits, suspension_rules
 from failover.execution.journal import suspended
 from failover.health import confirm
@@ -31,7 +32,11 @@ def _misreads(as_read: Callable[[Application], Application]) -> list[Patch]:
 
 def suspends_unasked() -> list[Patch]:
     """Such an application gets no quick evidence, so this mutant needs none."""
-    return [*_misreads(lambda one: replace(one, traffic=TrafficOrder.ADAPTIVE)), *suspends_what_serves()]
+    return [
+        *_misreads(lambda one: replace(one, traffic=TrafficOrder.ADAPTIVE)),
+        (Services, "_adaptive", lambda self: frozenset(one.name for one in self._from.policy.applications)),
+        *suspends_what_serves(),
+    ]
 
 
 def suspends_in_any_mode() -> list[Patch]:
@@ -102,7 +107,7 @@ def suspends_without_capacity() -> list[Patch]:
 def suspends_what_serves() -> list[Patch]:
     """Suspends the clusters that pass their checks instead of the one that fails."""
 
-    def decide(situation: Any, place: Any, start: Any) -> Any:
+    def decide(situation: Any, place: Any, start: Any, leaving: Any) -> Any:
         order = AddressOrder(
             application=situation.application.name,
             cluster=place.cluster,
