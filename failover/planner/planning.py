@@ -462,7 +462,7 @@ def _run_refusals(fleet: FleetView) -> tuple[Refusal, ...]:
     if fleet.request.run_kind is RunKind.FAILBACK:
         return tuple(
             refusal
-            if fleet.fresh(name)
+            if fleet.fresh(name) and fleet.kind(name) is not VerdictKind.CONTROL_PLANE_DOWN
             else replace(refusal, sentence=f"{refusal.sentence}; {if_rebuilt(name)}")
             for name in sorted(fleet.sources)
             if (refusal := target_refusal(fleet, fleet.entries[name]))
