@@ -465,6 +465,14 @@ class ReplicatedStore(Protocol):
         """Ask each etcd member for its state."""
         ...
 
+    async def local_pages(self) -> str:
+        """The text last given to `keep_local_pages` on this machine, or "". Raises StoreError."""
+        ...
+
+    async def keep_local_pages(self, text: str) -> None:
+        """Keep a list of open pages on this machine only, through restarts. Needs no quorum. Raises StoreError."""
+        ...
+
     async def show_locally(self, key: str, text: str) -> None:
         """Write a document only to the local copy, until the store answers again. Raises StoreError."""
         ...

@@ -106,6 +106,19 @@ def open_pages(outbox: Outbox) -> list[OpenPage]:
     return [one for one in pages if one.sent_to or one.unsure_at]
 
 
+def unrecorded_pages(
+    pages: Iterable[OpenPage], stored: Outbox, copied: Iterable[OpenPage]
+) -> tuple[OpenPage, ...]:
+    """Return the delivered pages of which no leader could learn from the store or from the clusters' backups."""
+    known = {one.id for one in stored.threads} | {(one.key, one.began) for one in copied}
+    return tuple(
+        one
+        for one in pages
+        if one.sent_to and (one.key, one.began) not in known
+        if fingerprint(_thread_of(one, ())) not in stored.finished
+    )
+
+
 def pages_that_fit(
     pages: Iterable[OpenPage], bytes_max: int = PAGES_BYTES_MAX
 ) -> tuple[tuple[OpenPage, ...], int]:

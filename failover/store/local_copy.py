@@ -123,6 +123,13 @@ class LocalCopy:
         )
         return str(row[0]) if row else ""
 
+    async def note(self, key: str, value: str) -> None:
+        """Sets a value of the table `meta`. etcd does not have it, so a checkpoint flushes it to the disk."""
+        await self._write(
+            lambda database: database.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (key, value))
+        )
+        await self.run(lambda database: database.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall())
+
     async def begin(self, install_id: str, attached: int) -> None:
         """Initializes the copy for an installation. `attached` is the epoch of the store's last attach, or 0."""
         rows = (("install_id", install_id), (ATTACHED_KEY, str(attached)))

@@ -26,6 +26,8 @@ ATTACHED_KEY, ATTACHING_KEY = "attached", "attaching"
 `attached`: the leader number (epoch) at the last attach before this copy was created. `attaching`: if an attach created this
 copy, the value with which it locked etcd.
 """
+PAGES_KEY = "pages"
+"""The key in a local copy's table `meta` of the open pages that are recorded nowhere else."""
 HEALTH_KEY = "health"
 """The key of the document with the clusters' saved health."""
 RESERVE_KEY = "reserve/"

@@ -20,8 +20,17 @@ from failover.paging.open_pages import (
     open_pages,
     pages_that_fit,
     parse_page_copy,
+    unrecorded_pages,
 )
-from failover.paging.outbox import Outbox, PageDelivery, Thread, advance, merge_outboxes, sendable_messages
+from failover.paging.outbox import (
+    Outbox,
+    PageDelivery,
+    Thread,
+    advance,
+    merge_outboxes,
+    sendable_messages,
+    with_finished,
+)
 from tests.controller.test_baseline_copies import restore
 from tests.paging.stories import CHAT, INCIDENT, PAGER, a_told_fleet
 from tests.support.fake_fleet import FakeFleet
@@ -204,3 +213,11 @@ def test_a_restored_page_keeps_the_cause_that_the_leader_finds_for_it() -> None:
     after = advance(restored, {found.key: found}, [PAGER], begin=(), end=(), now=LATER)
     stored = merge_outboxes(restored, after, restored, keep_open=True)
     assert [one.cause for one in stored.open_alerts] == ["region/north"]
+
+
+def test_only_a_delivered_page_without_any_other_record_is_kept_on_the_volume() -> None:
+    assert unrecorded_pages([PAGE], Outbox(), [replace(PAGE, began=LATER)]) == (PAGE,)
+    assert not unrecorded_pages([PAGE], Outbox(), [PAGE])
+    assert not unrecorded_pages([PAGE], Outbox(threads=(SENT,)), [])
+    assert not unrecorded_pages([PAGE], with_finished(Outbox(), [SENT]), [])
+    assert not unrecorded_pages([replace(PAGE, sent_to=(), unsure_at=("pager",))], Outbox(), [])

@@ -160,8 +160,7 @@ class Dispatcher:
             for courier in self._follow_policy():
                 courier.turn(self._holding, beats=alive)
         self._kept.keep(follow=role is not None)
-        if role is not None or not self._kept.is_saved:
-            self._copies.keep_up()
+        self._copies.turn(sends=role is not None)
 
     def _follow_policy(self) -> list[Courier]:
         """Return one courier for each notifier in the policy, creating and cancelling couriers as needed."""

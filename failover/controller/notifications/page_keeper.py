@@ -4,8 +4,9 @@ The outbox in the store records which pages were sent. If the store is lost or r
 receiver forever. The leader reads each cluster's backup (`copy`) and adopts the missing pages: it adds them to its outbox.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
+from failover.controller.notifications.local_pages import LocalPages
 from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
 from failover.controller.storage.copy_keeper import CopyContent, CopyKeeper
@@ -23,6 +24,7 @@ from failover.paging.open_pages import (
     page_backup_clusters,
     pages_that_fit,
     parse_page_copy,
+    unrecorded_pages,
 )
 
 READ_EVERY_S = 60.0
@@ -43,6 +45,26 @@ class PageKeeper(CopyKeeper[OpenPage]):
         super().__init__(context)
         self._kept = kept
         self._computed: tuple[object, Pages] = (None, ((), 0))
+        self._local = LocalPages(context)
+
+    def turn(self, *, sends: bool) -> None:
+        """Update the backups. A controller that `sends` no pages touches them only to pass on what the store lacks."""
+        kept, local = self._kept, self._local
+        local.inherited = self._unrecorded(local.inherited)
+        if local.inherited and self._term() is not None:
+            self._adopt(local.inherited, "this controller's volume")
+            local.inherited = ()
+        if sends or not kept.is_saved or local.inherited:
+            self.keep_up()
+        local.keep(() if kept.is_saved else self._unrecorded(open_pages(kept.outbox)))
+
+    def _unrecorded(self, pages: Sequence[OpenPage]) -> tuple[OpenPage, ...]:
+        copied = (page for one in self._copies.values() if one.content for page in one.content[0])
+        return unrecorded_pages(pages, self._kept.stored, copied) if pages else ()
+
+    async def stop(self) -> None:
+        await self._local.stop()
+        await super().stop()
 
     def _term(self) -> Epoch | None:
         """Return the number of this leader's term (epoch), or None while this controller may not adopt pages."""
@@ -55,25 +77,28 @@ class PageKeeper(CopyKeeper[OpenPage]):
 
     async def _take(self, name: ClusterName, text: str) -> Pages | None:
         """Parse a cluster's backup and, as leader, adopt its missing pages. Returns its content, or None if it is invalid."""
-        context, before = self._context, self._kept.outbox
         if (copy := parse_page_copy(text)) is None:
             return None
-        if copy.fleet != context.policy.fleet.name:
+        if copy.fleet != self._context.policy.fleet.name:
             return ((), 0)
         if self._term() is not None:
-            self._kept.outbox = adopt(before, copy.pages, {one.name for one in context.policy.notifiers})
-            known = {one.id for one in before.threads}
-            if keys := [one.topic.key for one in self._kept.outbox.threads if one.id not in known]:
-                sentence = (
-                    "some unresolved paging alerts were missing from the store, and were recovered from "
-                    f"their backup in cluster {name}: {join_abbreviated(keys)}"
-                )
-                context.emit_event("pages.recovered", sentence, cluster=name)
+            self._adopt(copy.pages, f"their backup in cluster {name}", cluster=name)
         return (copy.pages, copy.left_out)
+
+    def _adopt(self, pages: Iterable[OpenPage], source: str, **fields: str) -> None:
+        context, before = self._context, self._kept.outbox
+        self._kept.outbox = adopt(before, pages, {one.name for one in context.policy.notifiers})
+        known = {one.id for one in before.threads}
+        if keys := [one.topic.key for one in self._kept.outbox.threads if one.id not in known]:
+            sentence = (
+                "some unresolved paging alerts were missing from the store, and were recovered from "
+                f"{source}: {join_abbreviated(keys)}"
+            )
+            context.emit_event("pages.recovered", sentence, **fields)
 
     def _wanted(self, name: ClusterName, held: Pages | None) -> Pages:
         """Return what the cluster's backup should contain, given what it contains now (`held`)."""
-        others = held[0] if held is not None and self._term() is None else ()
+        others = (*self._local.inherited, *(held[0] if held else ())) if self._term() is None else ()
         if self._computed[0] != (inputs := (others, self._kept.outbox.threads)):
             self._computed = (inputs, pages_that_fit((*others, *open_pages(self._kept.outbox))))
         return self._computed[1]

@@ -74,6 +74,11 @@ class StoredOutbox:
         return self._read
 
     @property
+    def stored(self) -> Outbox:
+        """The outbox as it was last read from the store, or written to it."""
+        return self._stored
+
+    @property
     def is_saved(self) -> bool:
         return self.outbox == self._stored
 

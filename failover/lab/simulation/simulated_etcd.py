@@ -17,11 +17,14 @@ class SimReplica:
     """One controller process's connection to the simulated etcd. Implements the `ReplicatedStore` interface.
 
     `notes` holds the latest note of each controller, and is shared by all processes. `trouble` says why etcd cannot be used, or
-    is empty.
+    is empty. `volumes` holds the pages on each controller's own volume, which outlasts its processes.
     """
 
-    def __init__(self, world: TrueState, process: SimProcess, notes: dict[str, str]) -> None:
+    def __init__(
+        self, world: TrueState, process: SimProcess, notes: dict[str, str], volumes: dict[str, str]
+    ) -> None:
         self._world, self._process, self._notes = world, process, notes
+        self._volumes = volumes
         self._left = ""
 
     @property
@@ -51,6 +54,12 @@ class SimReplica:
     async def members(self) -> tuple[StoreMember, ...]:
         """Return no etcd members, as for an etcd user without permission to list them. No oracle checks their state."""
         return ()
+
+    async def local_pages(self) -> str:
+        return self._volumes.get(self._process.vantage, "")
+
+    async def keep_local_pages(self, text: str) -> None:
+        self._volumes[self._process.vantage] = text
 
     async def show_locally(self, key: str, text: str) -> None:
         """Do nothing: simulated operators always ask a controller, and never read its local copy."""

@@ -85,6 +85,7 @@ class SimulatedWorld(TrueState):
         self._probed: dict[str, tuple[float, Outcome]] = {}
         """By observation of an installed controller: when its probe ended, and the true outcome."""
         self._notes: dict[str, str] = {}
+        self._volumes: dict[str, str] = {}
         self.status_watchers: list[StatusWatcher] = []
 
     # -- vantages ------------------------------------------------------------------------------------------------------
@@ -215,7 +216,7 @@ class SimulatedWorld(TrueState):
             clock=process.clock,
             compute=InlineCompute(),
             store=SimStorePort(self, process),
-            shared_store=SimReplica(self, process, self._notes) if self.homes else None,
+            shared_store=SimReplica(self, process, self._notes, self._volumes) if self.homes else None,
             telemetry=ProcessLog(self, process.holder),
             prober=prober,
             hosts=InMemoryHostLookup(),

@@ -35,6 +35,7 @@ from failover.store.etcd.upkeep import clear_full_alarm, trim
 from failover.store.journal_lines import chain_entries, entry_of
 from failover.store.local_copy import LocalCopy
 from failover.store.processes import identity, provably_gone
+from failover.store.schema import PAGES_KEY
 from failover.store.segments import select_lines
 from failover.store.sqlite import ALL, SQLiteLease
 from failover.supervision import cancel_and_wait, start_task
@@ -441,6 +442,12 @@ class EtcdStore:
 
     async def members(self) -> tuple[StoreMember, ...]:
         return await self._client.members()
+
+    async def local_pages(self) -> str:
+        return await self._copy.noted(PAGES_KEY)
+
+    async def keep_local_pages(self, text: str) -> None:
+        await self._copy.note(PAGES_KEY, text)
 
     async def show_locally(self, key: str, text: str) -> None:
         """While syncing with etcd fails, write a document to the local copy only, so that local readers still see it."""
