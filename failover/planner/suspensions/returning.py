@@ -78,7 +78,7 @@ def _why_too_small(situation: AddressSituation, place: AddressPlace, standing: S
         if state and not state.autoscaler and state.wanted < least:
             return (
                 f"it passes its checks only without clients, and {state.ref} is scaled to {state.wanted} there, "
-                f"while its share of the clients needs at least {round(needed)} replicas"
+                f"while its share of the clients needs at least {round(needed)} replicas; scale it up there"
             )
     return ""
 
