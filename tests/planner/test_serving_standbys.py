@@ -1,4 +1,4 @@
-"""The end of pre-scaling changes no DNS record, so a standby that has clients keeps its replicas."""
+"""A standby that has clients gets the replicas for them, and keeps those until a sync takes it out of DNS."""
 
 from dataclasses import replace
 
@@ -6,9 +6,11 @@ import pytest
 
 from failover.model.plan import RunKind
 from failover.model.policy import Mode
+from failover.model.steps import ChangeRecordsStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
-from failover.planner import end_prescaling
-from tests.planner.fleet import EAST, THREE, WEST, placed
+from failover.planner import end_prescaling, plan
+from tests.planner.fleet import EAST, NORTH, THREE, WEST, placed
+from tests.planner.test_target import differences, running
 from tests.planner.whole.stage import App, Part, Stage
 
 
@@ -26,3 +28,43 @@ def test_a_standby_keeps_its_replacement_replicas_only_while_it_is_in_dns(in_dns
     assert stage.table() == usual | ({WEST: (3,)} if in_dns else {})
     stage.carry_out(stage.plan(RunKind.SYNC, by_person=True))
     assert stage.table() == usual
+
+
+def started_without_the_zone(kind: RunKind, most: int = 7, room: int = 100) -> Stage:
+    """`east` is lost while the zone cannot be read, so the standby gets only what exceeds the `most` replicas of `north`."""
+    rules = tuple(replace(one, group=int(one.cluster == WEST), max_replicas=most) for one in placed(*THREE))
+    stage = Stage([App((Part("web", 8),), rules=rules, more={"mode": Mode.AUTO})]).start()
+    stage.kinds[EAST], stage.room[WEST] = VerdictKind.DOWN, room
+    stage.carry_out(plan(replace(stage.snapshot, zones=()), stage.policy, stage.request(kind, EAST)))
+    assert running(stage) == {EAST: 4, NORTH: most, WEST: 8 - most}
+    return stage
+
+
+@pytest.mark.parametrize("kind", [RunKind.PREPARATION, RunKind.EVACUATION])
+@pytest.mark.parametrize(("room", "expected"), [(100, 3), (1, 1)])
+def test_a_standby_that_joins_dns_gets_the_replicas_for_its_clients(
+    kind: RunKind, room: int, expected: int
+) -> None:
+    stage = started_without_the_zone(kind, room=room)
+    steps = stage.lose(EAST).steps
+    assert (running(stage)[WEST], stage.published["shop"]) == (expected, {NORTH, WEST})
+    change = next(one for one in steps if isinstance(one, ChangeRecordsStep))
+    for wait in (one for one in steps if one.id in change.needs):  # the dead address waits for no new pod
+        assert isinstance(wait, WaitReadyStep)
+        assert wait.threshold(sum(count for _, _, count in wait.targets)) <= 8
+    assert stage.lose(EAST).is_empty
+    stage.fail_back(EAST)
+    assert (running(stage), differences(stage)) == ({EAST: 4, NORTH: 4}, [])
+
+
+@pytest.mark.parametrize(("most", "drift"), [(7, ["misplaced-replicas"]), (5, [])])
+def test_a_sync_is_offered_for_an_overloaded_standby_once_the_usual_clusters_serve(
+    most: int, drift: list[str]
+) -> None:
+    stage = started_without_the_zone(RunKind.PREPARATION, most)
+    stage.published["shop"].add(WEST)
+    assert "misplaced-replicas" not in differences(stage)
+    stage.kinds.clear()
+    assert differences(stage) == drift
+    stage.sync()
+    assert (running(stage), stage.published["shop"]) == ({EAST: 4, NORTH: 4}, {EAST, NORTH})

@@ -31,6 +31,7 @@ from failover.planner.desired.remedies import rebalancing_helps, without_futile_
 from failover.planner.desired.replica_drift import (
     NOT_STARTED,
     OverloadedCluster,
+    overloaded_standby_drift,
     replica_drift,
     starved_clusters,
     unclear_replicas,
@@ -143,6 +144,7 @@ def find_drift(
                 *_leftover_workload_drift(fleet, application),
                 *_cron_job_drift(fleet, application),
             )
+            differences += overloaded_standby_drift(fleet, application, targets, desired.starved, duties)
             differences += _event_consumer_drift(fleet, application)
             differences += _selection_drift(fleet, application)
             differences += _missing_workload_drift(fleet, application, differences)

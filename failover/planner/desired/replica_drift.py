@@ -5,7 +5,7 @@ The file also finds clusters that lack replicas for the clients that DNS sends t
 and an undersized one has too small a baseline.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from math import ceil
 
 from failover.model.ids import ClusterName
@@ -18,6 +18,7 @@ from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
 from failover.planner.desired.difference import DriftItem
+from failover.planner.desired.names import Duties, TrafficDuty
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.changes import changes_of
 from failover.planner.target.late_starts import awaits_start
@@ -149,6 +150,34 @@ def replica_drift(fleet: FleetView, application: Application, targets: Targets) 
         command = f"failover deploy {name}" if application.predates_together else sync
         sentence = describe_partial_clusters(application, incomplete)
         yield DriftItem(code="torn", subject=name, application=name, sentence=sentence, command=command)
+
+
+def overloaded_standby_drift(
+    fleet: FleetView,
+    application: Application,
+    targets: Targets,
+    overloaded: Iterable[OverloadedCluster],
+    duties: Duties,
+) -> Iterator[DriftItem]:
+    """Report an overloaded standby that a `sync` would empty, once the usual clusters serve again.
+
+    Its replicas count as pre-scaled, but automation removes none while clients fail, and takes no standby out of DNS.
+    """
+    name, parts = application.name, targets.values()
+    if name not in fleet.snapshot.suspected or not all(one.counted for one in parts):
+        return
+    usual = {cluster for one in parts for cluster, count in one.replicas.resting.items() if count}
+    kept = usual | {cluster for one in parts for cluster, count in one.goal.items() if count}
+    unneeded = sorted({one.cluster for one in overloaded if one.ready} - kept)
+    if unneeded and all(duties[cluster] is TrafficDuty.SERVES for cluster in usual & duties.keys()):
+        yield DriftItem(
+            code="misplaced-replicas",
+            subject=name,
+            application=name,
+            sentence=f"the standby {join_abbreviated(unneeded)} still gets clients of application {name} and has too "
+            "few replicas for them, although the usual clusters serve again",
+            command=f"failover sync {name}",
+        )
 
 
 def _uncreatable_drift(fleet: FleetView, application: Application, targets: Targets) -> Iterator[DriftItem]:

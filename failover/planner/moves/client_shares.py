@@ -14,6 +14,7 @@ from failover.planner.moves.losses import Eligibility, PlacementRequest, candida
 from failover.planner.placement.eligibility import last_resorts
 from failover.planner.presence import Presence, presence_in
 from failover.planner.steps.builder import ApplicationSteps
+from failover.planner.together.groups import published_in
 
 
 def with_client_minimums(
@@ -35,14 +36,22 @@ def with_client_minimums(
 def with_misplaced_replicas(
     fleet: FleetView, case: PlacementRequest, part: ApplicationSteps, targets: Eligibility
 ) -> PlacementRequest:
-    """The request to start replacements again, if earlier ones went elsewhere while a cluster with clients could take none."""
+    """The request to start replacements again, if earlier ones went elsewhere while a cluster with clients could take none.
+
+    A plan that moves clients does so only for a standby that it adds to DNS, such as one that was started while the zone
+    could not be read.
+    """
     suspends = (
         fleet.request.run_kind is RunKind.PREPARATION and case.application.traffic is TrafficOrder.ADAPTIVE
     )
-    if not fleet.unplanned or case.loss.replicas or case.stuck or (part.plan.records and not suspends):
+    if not fleet.unplanned or case.loss.replicas or case.stuck:
+        return case
+    moves_clients = bool(part.plan.records) and not suspends
+    joining = _joining_undersized(fleet, case, part) if moves_clients else {}
+    if moves_clients and not joining:
         return case
     wanted, after = _for_shares(fleet, case, part), _planned(case, part)
-    short = {name: count for name, count in wanted.items() if after.get(name, count) < count}
+    short = {name: count for name, count in (joining or wanted).items() if after.get(name, count) < count}
     if not short or (need := need_of(fleet, case.application, case.workload, case.loss.demand)).autoscaled:
         return case
     misplaced = sum(
@@ -50,7 +59,7 @@ def with_misplaced_replicas(
         for name, count in after.items()
         if name in wanted and fleet.carries(name)
     )
-    tried = _scaled_clusters(fleet, case)
+    tried = _scaled_clusters(fleet, case) - joining.keys()
     found = candidates(fleet, case.application, case.workload, targets, {})
     again = replace(
         case, candidates={name: one for name, one in found.items() if name in short.keys() - tried}
@@ -58,6 +67,20 @@ def with_misplaced_replicas(
     missing = sum(again.candidates[name][0].min_replicas - after[name] for name in again.for_clients)
     replicas = min(missing, misplaced)
     return replace(again, loss=replace(case.loss, replicas=replicas)) if replicas > 0 else case
+
+
+def _joining_undersized(
+    fleet: FleetView, case: PlacementRequest, part: ApplicationSteps
+) -> dict[ClusterName, int]:
+    """The standbys that the part adds to DNS with too few replicas, each with the fewest that carry its clients."""
+    if not (starved := part.starved.get(case.workload.ref, {})):
+        return {}
+    application, plan = case.application, part.plan
+    clients = clients_in(fleet, application).after(zip(plan.record_zones, plan.records, strict=True))
+    need = need_of(fleet, application, case.workload, case.loss.demand)
+    least = service(clients, need, {}, floor=application.floor).least
+    joining = starved.keys() - published_in(fleet, application)
+    return {name: count for name, count in least.items() if name in joining and not need.resting.get(name)}
 
 
 def _scaled_clusters(fleet: FleetView, case: PlacementRequest) -> set[ClusterName]:
