@@ -8,6 +8,7 @@ import pytest
 
 from failover.lab.simulation.behaviour import Behaviour
 from failover.lab.simulation.client_load import follow_clients
+from failover.lab.simulation.faults.clusters import lose_nodes
 from failover.lab.simulation.faults.registry import faults_of
 from failover.lab.simulation.faults.requests import (
     collapse_under_overload,
@@ -23,7 +24,7 @@ from failover.lab.simulation.world import SimulatedWorld
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, Signal
-from tests.simulation.worlds import begin, in_a_world
+from tests.simulation.worlds import begin, in_a_world, ready
 
 NORTH = ClusterName("north-a1")
 PAGE = ProbeDefinition(
@@ -177,3 +178,15 @@ def test_every_simulated_vantage_sends_bursts_when_requests_fail(shape: str) -> 
         assert all(sent[name] > 2 * calm[name] > 0 for name in world.vantages), (calm, sent)
 
     in_a_world(story, shape)
+
+
+def test_a_restored_workload_does_not_wait_for_nodes_that_are_back() -> None:
+    async def story(world: SimulatedWorld) -> None:
+        before = ready(world)
+        undos = [lose_nodes(one, 2, noticed_s=600.0) for one in world.clusters.values()]
+        for undo in (*undos, begin(world, "object-deleted")):
+            undo()
+        await world.clock.sleep(60)
+        assert ready(world) == before
+
+    in_a_world(story, "small")

@@ -120,12 +120,14 @@ def object_deleted(world: SimulatedWorld) -> Undo:
     if ref in cluster.workloads:
         cluster.remember(ref)
     cluster.note_external_change()
-    kept = cluster.workloads.pop(ref, None)
+    kept, nodes = cluster.workloads.pop(ref, None), cluster.nodes
     world.deleted.add((str(cluster.name), ref))
 
     def undo() -> None:
         if kept is not None and ref not in cluster.workloads:
             kept.version += 10
+            if cluster.nodes > nodes:  # its pods stop waiting for lost nodes, like those of other workloads
+                kept.starting.clear()
             cluster.workloads[ref] = kept
             cluster.schedule_pods()
             cluster.scaled_by.append((world.mono, ref, kept.wanted, RESTORED))
