@@ -262,7 +262,7 @@ def _is_resolved(status: Status, run: RunRow) -> bool:
         return _has_one_writer(status, run["domain"].removeprefix("database/"))
     if run["run_kind"] == "rejoin":
         return _has_all_standbys(status, run["domain"].removeprefix("database/"))
-    names, ended = set(run["applications"]), seconds_of(run["closed_at"])
+    names, ended = _parts_to_check(status, run), seconds_of(run["closed_at"])
     applications = [one for one in status["applications"] if one["name"] in names]
     if run["run_kind"] not in RESTORING_RUN_KINDS or len(applications) < len(names):
         return False
@@ -283,6 +283,16 @@ def _is_resolved(status: Status, run: RunRow) -> bool:
     )
     differs = any(one["application"] in names for one in status.get("differences", ()))
     return read and complete and dns_is_known and not differs
+
+
+def _parts_to_check(status: Status, run: RunRow) -> set[str]:
+    """The run's parts. Once a database takes writes and has no findings, all applications take its place: the run does not
+    list those that it has left out.
+    """
+    parts = set(run["applications"])
+    databases = status.get("databases", ())
+    sound = parts & {f"database/{one['name']}" for one in databases if one["writes"] and not one["findings"]}
+    return (parts - sound) | {one["name"] for one in status["applications"]} if sound else parts
 
 
 def _has_one_writer(status: Status, name: str) -> bool:

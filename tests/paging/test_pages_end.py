@@ -14,6 +14,7 @@ from failover.model.ids import DomainKind
 from failover.model.records import RecordSet, RecordType
 from failover.model.schedule import JobKind
 from failover.status.conditions import conditions_of
+from failover.status.of_automation import run_conditions
 from tests.cli.statuses import RUN, at, healthy_fleet, lose, run
 from tests.controller.test_calendar import schedule
 from tests.controller.test_intended_state import ended, told
@@ -75,6 +76,26 @@ def test_an_incomplete_run_pages_until_its_replicas_are_ready() -> None:
     assert "run-partial" not in pages(status)
     status["clusters"][0]["inventory_fresh"] = False
     assert "run-partial" in pages(status), "an old inventory proves nothing"
+
+
+@pytest.mark.parametrize(
+    ("change", "missing", "severity"),
+    [
+        ({}, 0, "warn"),
+        ({}, 1, "page"),
+        ({"writes": None}, 0, "page"),
+        ({"findings": [{"code": "unfenced"}]}, 0, "page"),
+    ],
+)
+def test_an_incomplete_move_of_a_writer_pages_until_database_and_applications_lack_nothing(
+    change: Row, missing: int, severity: str
+) -> None:
+    status: Any = run(healthy_fleet(), "partial")
+    status["runs"][0].update(actor="ada@desk", closed_at=at(120), applications=["database/orders"])
+    status["databases"] = [{"name": "orders", "writes": True, "findings": []} | change]
+    for application in status["applications"]:
+        application["ready"] = application["wanted"] - missing
+    assert [one.severity for one in run_conditions(status, time.time())] == [severity]
 
 
 @pytest.mark.parametrize(
