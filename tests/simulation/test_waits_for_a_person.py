@@ -9,6 +9,7 @@ import pytest
 
 from failover.controller.decisions.offered_commands import request_of_command
 from failover.lab.simulation import player
+from failover.lab.simulation.faults.policies import distribute_policy
 from failover.lab.simulation.findings import Harm
 from failover.lab.simulation.judge.cost import AVOIDABLE_S, Intolerable
 from failover.lab.simulation.judge.record import Second
@@ -96,3 +97,25 @@ def test_a_cluster_without_the_namespace_leaves_dns_if_its_probe_needs_a_replica
     story = story_of(NO_NAMESPACE)
     result = replace(story, behaviour=replace(story.behaviour, probes_feel_load=True)).play()
     assert (result.violations, result.intolerable) == ([], [])
+
+
+def test_status_names_the_edit_that_keeps_shed_capacity(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The person undoes the edit as advised, and the fleet ends as it began."""
+    story, worlds = story_of(DELISTED), list[SimulatedWorld]()
+
+    def new_world(*arguments: Any) -> SimulatedWorld:
+        worlds.append(SimulatedWorld(*arguments))
+        return worlds[0]
+
+    def follow_advice(now: Second, _: object) -> bool:
+        (world,) = worlds
+        if world.unnamed and now.at > 330:  # after both failbacks
+            found = conditions_of(world.acting.controller.status(), world.clock.now().wall.timestamp())
+            if any("north-b1 out of the DNS names of shop" in one.sentence for one in found):
+                world.unnamed.clear()
+                world.background_tasks.append(asyncio.ensure_future(distribute_policy(world)))
+        return False
+
+    monkeypatch.setattr(player, "SimulatedWorld", new_world)
+    result = player.play(story.seed, story.schedule, shape=story.fleet, stop=follow_advice)
+    assert (worlds[0].unnamed, result.violations) == ([], [])

@@ -5,13 +5,17 @@ from collections.abc import Collection, Sequence
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, OnShortage
 from failover.model.steps import ScaleStep
+from failover.model.text import join_abbreviated
 from failover.model.values import replace
+from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.desired.difference import DriftItem
 from failover.planner.failback.shared_capacity import plan_failbacks
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.plan_capacity import usable_capacity
 from failover.planner.rebalance import plan_rebalance
+from failover.planner.target.baseline import baseline_of
 from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.together.groups import published_in
 
 NEED_CAPACITY = frozenset({"too-few-replicas", "misplaced-replicas", "name-holds"})
 """Codes of drift that a `sync` cannot correct while capacity is lacking."""
@@ -38,10 +42,34 @@ def without_futile_sync(
     if (borrower := _borrower(fleet, application, capacity)) is not None:
         why = f"replicas that {borrower.name} keeps in case its outage recurs use their capacity"
         command = f"failover sync {borrower.name}"
+    elif not part.plan.held_back:
+        why += _delisting_note(fleet, application)
     return [
         replace(one, sentence=f"{one.sentence}; {why}", command=command) if one in waiting else one
         for one in differences
     ]
+
+
+def _delisting_note(fleet: FleetView, owner: Application) -> str:
+    """Names another application that uses the owner's capacity for the clients of a delisted cluster; "" if none does."""
+    short = {
+        name
+        for one in baseline_of(fleet, owner).values()
+        for name, row in one.clusters.items()
+        if row.added < 0
+    }
+    for other in (one for one in fleet.policy.applications if short and one.tier < owner.tier):
+        if any(name == other.name for _, name in fleet.snapshot.away):
+            continue  # its failback may free the capacity
+        for workload in other.workloads:
+            delisted = delisted_clusters(fleet, other, workload) - published_in(fleet, other)
+            replicas = baseline_of(fleet, other).get(workload.ref) if delisted else None
+            if replicas is not None and any(replicas.at(name).added > 0 for name in short):
+                return (
+                    f", because the policy has taken {join_abbreviated(sorted(delisted))} out of the DNS names of "
+                    f"{other.name}, which then needs more replicas elsewhere; add capacity, or undo that edit and sync"
+                )
+    return ""
 
 
 def _borrower(fleet: FleetView, owner: Application, capacity: FleetCapacity) -> Application | None:
