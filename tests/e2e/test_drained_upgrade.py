@@ -1,0 +1,52 @@
+"""The last release drains a region, and this one is installed over it and fails the region back.
+
+It has a rig of its own. The file's name sorts early, so that this rig has ended before the shared fleet starts.
+"""
+
+import time
+from collections.abc import Iterator
+
+import pytest
+
+from tests.e2e import policies
+from tests.e2e.fleet import CONNECTION_DRAIN_S, Fleet
+from tests.e2e.machine import Machine
+from tests.e2e.rig.images import IMAGE, LAST_RELEASE_COMMIT
+from tests.e2e.rig.rig import REGIONS, running_rig
+from tests.e2e.test_an_old_installation import anchor, install_the_earlier_release
+from tests.e2e.test_planned_moves import unnoticed
+from tests.install.installation import PATIENTLY, Installation
+
+DRAINED = (["east", "central"], {"east": (3, 3), "west": (0, 0), "central": (3, 3)})
+
+
+@pytest.fixture(scope="module")
+def fleet(machine_before: Machine, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Fleet]:
+    with running_rig(tmp_path_factory.mktemp("drained") / "rig") as rig:
+        found = Fleet(rig)
+        found.serve_clients()
+        with rig.earlier_release(LAST_RELEASE_COMMIT):
+            install_the_earlier_release(found)
+            policies.change_spec(rig, "shop", connectionDrain=f"{CONNECTION_DRAIN_S}s")
+            found.laptop.type("failover policy push policies --yes")
+            found.wait_until_calm()
+        yield found
+
+
+def test_no_request_fails_and_nobody_is_paged(fleet: Fleet) -> None:
+    user = Installation(fleet.rig)
+    with unnoticed(fleet):
+        with fleet.rig.earlier_release(LAST_RELEASE_COMMIT):
+            user.type("failover drain region/west --reason maintenance --yes")
+            head, runs = anchor(user), fleet.runs()
+        fleet.wait_for("the end of west's pods", lambda: (fleet.published(), fleet.replicas()) == DRAINED)
+
+        user.type(f"failover install --image {IMAGE} {PATIENTLY} --yes")
+        pods = [user.get(name, "pod/failover-controller-0") for name in REGIONS]
+        assert {pod["spec"]["containers"][0]["image"] for pod in pods} == {IMAGE}
+        fleet.wait_for("the end of the warm-up", lambda: not fleet.status()["warm_up"])
+        fleet.wait_until_served(time.time(), for_s=90)  # longer than a false page would take
+        assert (fleet.published(), fleet.replicas()) == DRAINED
+        assert fleet.runs() == runs
+        assert "1 anchor" in user.type(f"failover audit verify --anchor {head}")
+        fleet.fail_back("west")
