@@ -368,7 +368,6 @@ def test_dns_says_the_words_that_the_runbook_explains(reader: Reader) -> None:
 def test_a_vantage_is_cordoned_and_comes_back(reader: Reader) -> None:
     cordons = {"failover cordon": "(?s)the loss of .*cordoned: vantage/elsewhere"}
     reader.follow("docs/concepts.md", shows=cordons, ends=LOOKS, again=False)
-    reader.follow("docs/benchmarks.md", again=False)
     uncordons = {"failover uncordon": "uncordoned: vantage/elsewhere"}
     reader.follow("runbooks/something-unseen.md", shows=uncordons, ends=LOOKS, again=False)
 

@@ -1,8 +1,9 @@
 """Collects the text that people read, for test_wording.py and for random samples.
 
-    python -m tests.project.wording sentences|messages|files SEED
+    python -m tests.project.wording paragraphs|messages|files SEED
 
 prints a sample. Give it to a reader who does not know the project, and count the items that are clear at first reading.
+A paragraph is read within its page, and must also be free of needless repetition.
 """
 
 import argparse
@@ -21,6 +22,7 @@ PAGES = [
     *sorted((ROOT / "runbooks").glob("*.md")),
 ]
 SAMPLE_WORDS_MIN = 8
+PARAGRAPH_WORDS_MIN = 30
 
 
 class Passage(NamedTuple):
@@ -64,24 +66,17 @@ def lines(path: Path) -> Iterator[Passage]:
         yield Passage(str(path.relative_to(ROOT)), number, text)
 
 
-def sentences(page: Path) -> Iterator[str]:
-    """The sentences of a page outside of tables and code blocks, each with its page and heading."""
-    prose = re.sub(r"(?ms)^ *```.*?^ *```|^ *\|[^\n]*|<!--.*?-->", "", page.read_text())
-    prose = re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", prose)
-    heading = ""
-    for paragraph in re.split(r"\n\s*\n|\n *(?:[*-]|\d+\.) ", prose):
-        text = " ".join(paragraph.split())
-        if text.startswith("#"):
-            heading = text.lstrip("# ")
-            continue
-        for sentence in re.split(r"(?<=[a-zA-Z`)][.?]) (?=[A-Z`])", text):
-            if len(sentence.split()) >= 4:
-                yield f"[{page.relative_to(ROOT)}: {heading}] {sentence}"
+def paragraphs(page: Path) -> Iterator[str]:
+    """The longer paragraphs and list items of a page, outside of tables, code blocks and generated parts."""
+    skipped = r"(?ms)<!-- generated.*?<!-- end -->|^ *```.*?^ *```|^ *[|#][^\n]*|<!--.*?-->"
+    for paragraph in re.split(r"\n\s*\n|\n *(?:[*-]|\d+\.) ", re.sub(skipped, "", page.read_text())):
+        if len(words := paragraph.split()) >= PARAGRAPH_WORDS_MIN:
+            yield f"[{page.relative_to(ROOT)}] {' '.join(words)}"
 
 
 def population(kind: str) -> list[str]:
-    if kind == "sentences":
-        return [one for page in PAGES if page.parent.name != "development" for one in sentences(page)]
+    if kind == "paragraphs":
+        return [one for page in PAGES if page.parent.name != "development" for one in paragraphs(page)]
     if kind == "files":
         return [str(path.relative_to(ROOT)) for path in SOURCES if path.name != "__init__.py"]
     return [
@@ -92,7 +87,7 @@ def population(kind: str) -> list[str]:
 
 
 def main() -> None:
-    sizes = {"sentences": 40, "messages": 40, "files": 30}
+    sizes = {"paragraphs": 20, "messages": 40, "files": 30}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("kind", choices=sizes)
     parser.add_argument("seed", type=int)
