@@ -374,7 +374,7 @@ def test_a_vantage_is_cordoned_and_comes_back(reader: Reader) -> None:
 
 def test_a_cluster_takes_replicas_again(reader: Reader) -> None:
     reader.follow(
-        "docs/guides/placement.md",
+        "docs/reference/placement.md",
         before={"failover uncordon": lambda: reader.shop.follow(["failover cordon west-1"])},
         shows={
             "failover explain": "west-1",
