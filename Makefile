@@ -47,8 +47,8 @@ $(STAMP): pyproject.toml constraints.txt
 image: ## the container image as an OCI layout in build/image, without a container engine (IMAGE=NAME:TAG)
 	deploy/image/build.sh $(PYTHON) build/image '$(IMAGE)'
 
-demo: $(STAMP) ## lose a region in the lab and watch it recover, with a report of the phases
-	$(BIN)/failover lab run region-loss
+demo: $(STAMP) ## watch a partial failure, the clients' return and the loss of a region in the lab
+	$(BIN)/failover lab run demo
 
 federation: $(STAMP) # one application over many clusters, with kubectl as the witness (REAL=1: on real control planes)
 	$(BIN)/python -m tests.federation $(if $(REAL),--real)

@@ -13,6 +13,7 @@ from typing import Any
 from failover.execution.runs.fold import fold
 from failover.execution.runs.outcome import outcome_of
 from failover.execution.runs.story import RunStory
+from failover.lab.clients import LabClients, describe_if_expected, failures_by_fault
 from failover.lab.commands import LabCommand, write_page
 from failover.lab.database.truth import (
     check_recovery_point,
@@ -26,11 +27,7 @@ from failover.lab.faults import switch
 from failover.lab.outage_runs import combined_report, counted_runs, runs_to_report
 from failover.lab.processes import LabError, LabProcesses
 from failover.lab.scenario import Scenario
-from failover.lab.truth import (
-    AnswerWatch,
-    check_placed,
-    check_removed_from_dns,
-)
+from failover.lab.truth import AnswerWatch, check_placed, check_removed_from_dns
 from failover.model.codec import from_plain, to_plain
 from failover.model.drills import DrillBegan, DrillEnded, DrillTurned
 from failover.model.journal import JournalEntry, LeaderChanged, Run, RunOpened
@@ -70,7 +67,8 @@ class Director:
         self._shown_entries = 0
         self._story = RunStory({one.address: one.name for one in lab.lab.clusters})
         self._journal: list[JournalEntry] = []
-        self._fault_at: float | None = None
+        self._faults: list[tuple[float, str]] = []
+        self._clients = LabClients(lab)
         self._reader: StoreReader | None = None
 
     # -- timeline ------------------------------------------------------------------------------------------------------
@@ -92,10 +90,10 @@ class Director:
         for item in (status or {}).get("clusters", []):
             name, verdict = item["name"], item["verdict"]
             if self._verdicts.get(name) != verdict:
-                if self._fault_at is not None or self._was_healthy:
+                if self._faults or self._was_healthy:
                     self.say(f"{name} is {verdict}: {VERDICT_MEANINGS[verdict]}")
                 self._verdicts[name] = verdict
-                if self._fault_at is not None:
+                if self._faults:
                     self._worst[name] = _worse(self._worst.get(name), verdict)
         for entry in entries:
             self._shown_entries = entry.sequence
@@ -133,6 +131,7 @@ class Director:
             return self._build_report()
         finally:
             self._watch.stop()
+            self._clients.stop()
             for command in self._commands:
                 command.kill()
             if self._reader is not None:
@@ -171,7 +170,7 @@ class Director:
     def _fault(self, argument: dict[str, Any]) -> None:
         """Injects the fault `kind` into `target`."""
         options = {key: value for key, value in argument.items() if key not in ("kind", "target")}
-        self._fault_at = time.monotonic()
+        self._faults.append((time.monotonic(), _fault_name(argument)))
         self.say(f"FAULT: the lab breaks {_fault_name(argument)}")
         switch(self.lab, argument["kind"], str(argument["target"]), on=True, options=options)
 
@@ -276,6 +275,22 @@ class Director:
         )
         truth = truth_of(self.lab)
         self.say(f"actual database state: {describe_writers(truth)}; {describe_lost_writes(truth)}")
+
+    def _wait_clients(self, argument: dict[str, Any]) -> None:
+        """Waits until new requests are `served-by` these clusters, and fail only in those of `fail-in`."""
+        self._clients.start()
+        earlier = len(self._clients.requests)
+
+        def seen(_: dict[str, Any]) -> bool:
+            if sentence := describe_if_expected(self._clients.requests[earlier:], argument):
+                self.say(f"CLIENTS: {sentence}")
+            return sentence is not None
+
+        self._poll_until(seen, float(argument["within"]), f"the clients' requests to match {argument}")
+
+    def _heading(self, argument: str) -> None:
+        self._write_line("")
+        self._write_line(str(argument))
 
     def _sleep(self, argument: float) -> None:
         deadline = time.monotonic() + float(argument)
@@ -393,6 +408,7 @@ class Director:
         phases = dict(made["phases"])
         victims = [one.name for one in self.lab.lab.in_domain(self.scenario.victim)]
         verdict = next((self._worst[name] for name in victims if name in self._worst), "HEALTHY")
+        requests = self._clients.requests
         return {
             "scenario": self.scenario.name,
             "verdict": verdict,
@@ -402,6 +418,7 @@ class Director:
             "suspensions": made.get("suspensions", []),
             "suspended_before_s": made.get("suspended_before_s"),
             **({"database": database} if database else {}),
+            **({"clients": failures_by_fault(requests, self._faults)} if requests else {}),
             **({"drill_report": str(self._page)} if self._page else {}),
             "violations": violations,
             "holds": not violations,
@@ -437,6 +454,8 @@ _VERDICTS_BY_SEVERITY = tuple(VERDICT_MEANINGS)
 
 def _fault_name(argument: dict[str, Any]) -> str:
     kind, target = argument["kind"], argument["target"]
+    if kind == "clients":
+        return f"the application in {target}"
     return f"{kind} {target}" if kind in ("region", "datacenter") else f"{target} (fault `{kind}`)"
 
 

@@ -17,7 +17,7 @@ class EndpointFaults:
     * `slow_s`: delay of every answer.
     * `errors`: share of answers that are a 503.
     * `blocked`: source addresses that get no answer.
-    * `application`: requests for this application's name get a 503. Probes ask for the cluster's name.
+    * `application`, `share`: this share of the requests for the application's name gets a 503. Probes ask for the cluster's name.
     """
 
     down: bool = False
@@ -26,6 +26,7 @@ class EndpointFaults:
     errors: float = 0.0
     blocked: frozenset[str] = frozenset()
     application: str = ""
+    share: float = 1.0
 
 
 class Endpoint:
@@ -58,7 +59,8 @@ class Endpoint:
             await asyncio.sleep(faults.slow_s)
         if random.random() < faults.errors:  # noqa: S311 - a simulated fault
             return web.Response(status=503, text="overloaded")
-        if faults.application and request.host.startswith(f"{faults.application}."):
+        broken = faults.application and request.host.startswith(f"{faults.application}.")
+        if broken and random.random() < faults.share:  # noqa: S311 - a simulated fault
             return web.Response(status=503, text="broken")
         return web.Response(text="ok")
 

@@ -194,7 +194,7 @@ FAULTS: dict[str, LabFault] = {
     "data-plane": cluster_faults("endpoint", {"down": True}),
     "slow": cluster_faults("endpoint", {"slow_s": 0.5}),
     "gray": cluster_faults("endpoint", {"errors": 0.3}),
-    "clients": cluster_faults("endpoint", {"application": "shop"}),
+    "clients": cluster_faults("endpoint", {"application": "shop", "share": 1.0}),
     "flapping": flapping,
     "path": path,
     "store-path": store_path,

@@ -86,6 +86,10 @@ def _start_afresh(folder: Path, talk: WriteLine) -> None:
 def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) -> None:
     line("")
     line(f"scenario {scenario.name}: {'as expected' if found['holds'] else 'NOT as expected'}")
+    for row in found.get("clients", ()):
+        line(
+            f"  when {row['fault']} broke, {row['failed']} requests failed, none after {row['failed_for_s']} s"
+        )
     line(f"  verdict of {scenario.victim}: {found['verdict']}")
     for key, text in PHASES.items():
         if (value := found["phases"][key]) is not None:

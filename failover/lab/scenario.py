@@ -33,6 +33,8 @@ STEPS = (
     "wait-copy",
     "wait-finding",
     "wait-writers",
+    "wait-clients",
+    "heading",
 )
 EXPECTATIONS = (
     "verdict",

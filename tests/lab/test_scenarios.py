@@ -52,6 +52,7 @@ def test_an_expectation_that_does_not_hold_is_an_exit_code_of_one(tmp_path) -> N
 
 def test_the_scenarios_that_the_project_promises_are_there() -> None:
     promised = {
+        "demo",
         "region-loss",
         "database-loss",
         "datacenter-loss",
