@@ -282,11 +282,13 @@ def test_controller_frozen_and_then_dead(reader: Reader) -> None:
     refused = shop.failover("evacuate", "region/north", "--reason", "frozen", "--yes")
     assert refused.returncode == exits.REFUSED
     assert "holds the lease" in refused.stderr
-    reader.follow("runbooks/controller-frozen.md")
+    page = "runbooks/controller-dead.md"
+    if_dead, if_frozen, resume = (line for line in commands_of(page) if "--reason" in line)
+    reader.follow(page, without=(if_dead, resume))
     assert epoch(shop) > before
     assert answers(shop.lab, "shop") == AWAY
     shop.lab.kill("controller")
-    reader.follow("runbooks/controller-dead.md")
+    reader.follow(page, without=(if_frozen,))
     shop.lab.start_controller()
     bring_home(shop)
 
