@@ -35,7 +35,7 @@ class SignalState(StrEnum):
 
 
 class VerdictKind(StrEnum):
-    """Verdicts, as listed in docs/concepts.md."""
+    """Verdicts, as listed in docs/reference/states.md."""
 
     HEALTHY = "HEALTHY"
     CONTROL_PLANE_DOWN = "CONTROL_PLANE_DOWN"

@@ -40,7 +40,7 @@ PROBE_TIMEOUT_S = 10.0
 NAMED_MAX = 5
 UNPROBED_API_CONSEQUENCE = (
     "an outage of the cluster would be reported as `DATA_PLANE_DOWN`, never "
-    "`DOWN` (see docs/concepts.md for the consequences)"
+    "`DOWN` (see docs/reference/states.md for the consequences)"
 )
 
 
