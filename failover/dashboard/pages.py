@@ -23,7 +23,7 @@ from failover.dashboard.run_view import RunView
 from failover.execution.drills import wording
 from failover.execution.drills.report import DrillReport, ObjectiveResult
 from failover.execution.guards.rules import unexplained_overrides
-from failover.model.text import capitalised, counted, join_abbreviated, one_line
+from failover.model.text import capitalised, counted, join_abbreviated, one_line, run_kind_text
 from failover.model.traffic_history import RECENT_S, TrafficHistory
 from failover.model.user import User
 from failover.shipped import find_runbook
@@ -31,7 +31,7 @@ from failover.status.causes import causes_of
 from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.records import answers_of
-from failover.status.times import ago, is_current, seconds_of
+from failover.status.times import ago, is_current, leader_text, seconds_of
 
 STATIC = Path(__file__).with_name("static")
 CLOCK = '<span id="clock"></span>'
@@ -97,6 +97,7 @@ def _templates() -> Environment:
         "counted": counted,
         "some": join_abbreviated,
         "answers": answers_of,
+        "run_kind_text": run_kind_text,
     }
     made.filters["capitalised"] = capitalised
     made.globals |= {"overview": overview, "offline": None, "stale": False, "live": False, "status": None}
@@ -113,7 +114,7 @@ def _render_live(template: str, status: Status, now: float, trouble: str, **valu
     stale = bool(trouble) or not is_current(status)
     if stale and not trouble:
         holder = status["leader"].get("holder")
-        trouble = f"controller {holder}: {status.get('controller')}"
+        trouble = f"controller {holder}: {leader_text(status)}"
     at = datetime.fromisoformat(status["at"])
     html = _render(template, status=status, now=now, at=at, stale=stale, live=True, trouble=trouble, **values)
     return HtmlPage(html=html, clock=f"{_time_of_day(at)} UTC", age_s=max(0.0, now - at.timestamp()))

@@ -27,6 +27,7 @@ from failover.lab.processes import LAB_ADMIN, LabError, LabProcesses
 from failover.lab.scenario import Scenario, ScenarioError, load_scenario
 from failover.model.codec import to_plain
 from failover.model.records import CAPABILITIES
+from failover.model.text import run_kind_text
 
 WriteLine = Callable[[str], None]
 DRILL = {"domains": ["region/north", "region/south"], "how": "region", "hold": "30s"}
@@ -107,7 +108,7 @@ def _print_report(scenario: Scenario, found: dict[str, Any], line: WriteLine) ->
             line(f"  reported recovery point: writes after {clock(database['safe_until'])} may be lost")
         line(f"  actual data loss: {describe_lost_writes(database)}")
     for run in found["runs"]:
-        line(f"  {run['run_kind']} of {run['domain']}: {run['outcome']}")
+        line(f"  {run_kind_text(run['run_kind'])} of {run['domain']}: {run['outcome']}")
     if page := found.get("drill_report"):
         line(f"  the drill's report: {page}")
     for sentence in found["violations"]:

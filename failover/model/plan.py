@@ -30,6 +30,7 @@ from failover.model.steps import (
     worker_of,
 )
 from failover.model.suspensions import AddressChange
+from failover.model.text import run_kind_text
 from failover.model.values import value_type
 from failover.model.verdict import Verdict, VerdictKind
 
@@ -324,7 +325,7 @@ class Plan:
     @property
     def title(self) -> str:
         """`evacuation of region/north`, `deploy of web`."""
-        return f"{self.run_kind} of {self.subject}"
+        return f"{run_kind_text(self.run_kind)} of {self.subject}"
 
     @property
     def intermittent(self) -> bool:

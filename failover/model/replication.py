@@ -35,6 +35,11 @@ class MemberRole(StrEnum):
     STOPPED = "stopped"
     UNKNOWN = "unknown"
 
+    @property
+    def text(self) -> str:
+        """The role's name in messages."""
+        return "standby database" if self is MemberRole.COPY else self.value
+
 
 @value_type
 class Handover:

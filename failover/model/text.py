@@ -76,3 +76,8 @@ class ToldErrors:
         if len(told) == 1:
             return f": {error}"
         return ", for the same reason" if follows else f", for the same reason as {told[0]}"
+
+
+def run_kind_text(run_kind: str) -> str:
+    """Return the manual's word for a kind of run. JSON and the journal have the kind itself."""
+    return {"preparation": "pre-scaling", "switch": "switchover"}.get(run_kind, run_kind)

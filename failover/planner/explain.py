@@ -8,6 +8,7 @@ from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Policy
 from failover.model.records import RecordSet
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep
+from failover.model.text import run_kind_text
 from failover.model.values import replace
 from failover.planner.fleet_view import published_values
 from failover.planner.moves.connections import connection_sentences
@@ -44,12 +45,12 @@ def _describe_scope(plan: Plan, policy: Policy) -> tuple[str, ...]:
         verb = "are adopted unchanged" if plan.run_kind is RunKind.ADOPTION else "change"
         listed = ", ".join(sorted(names)) or "none"
         return (
-            f"{plan.run_kind} of {plan.domain}: {len(names)} DNS names {verb} ({listed}); no replica moves",
+            f"{run_kind_text(plan.run_kind)} of {plan.domain}: {len(names)} DNS names {verb} ({listed}); no replica moves",
             *_single_cluster_warnings(plan, policy),
         )
     sentences = [
         (
-            f"{plan.run_kind} of {plan.domain}: affects {len(sources)} of {len(entries)} clusters ({share} % of the fleet) in "
+            f"{run_kind_text(plan.run_kind)} of {plan.domain}: affects {len(sources)} of {len(entries)} clusters ({share} % of the fleet) in "
             f"{len(regions)} of {len(policy.fleet.regions())} regions ({', '.join(regions) or 'none'})"
         ),
         (

@@ -5,6 +5,7 @@ A `part` is one application's share of the plan. `sources` are the clusters that
 
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
+from failover.model.text import run_kind_text
 from failover.planner.explain import totals
 from failover.planner.fleet_view import FleetView
 from failover.planner.steps.builder import ApplicationSteps
@@ -26,7 +27,7 @@ def summarize_plan(
     request = fleet.request
     word = "assumed to be" if request.assume_down else "is"
     sources = ", ".join(f"{cluster} {word} {fleet.kind(cluster)}" for cluster in sorted(fleet.sources))
-    reasons = [f"{request.run_kind} of {request.domain}: {sources or 'no clusters'}"]
+    reasons = [f"{run_kind_text(request.run_kind)} of {request.domain}: {sources or 'no clusters'}"]
     if request.failing_percent < 100:
         reasons.append(
             f"these clusters fail again and again: {request.failing_percent} % of the requests to them fail"

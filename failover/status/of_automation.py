@@ -7,7 +7,7 @@ leader or during a pause.
 
 from collections.abc import Iterator
 
-from failover.model.text import capitalised, counted
+from failover.model.text import capitalised, counted, run_kind_text
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
 from failover.status.document import ApplicationRow, ClusterRow, PauseRow, RunRow, Status
 from failover.status.of_etcd import local_copy_problem
@@ -245,7 +245,7 @@ def _supersedes(later: RunRow, run: RunRow) -> bool:
 
 def _title(run: RunRow) -> str:
     """Names a run for messages, for example `evacuation of region/north`."""
-    return f"{run['run_kind']} of {run['domain']}"
+    return f"{run_kind_text(run['run_kind'])} of {run['domain']}"
 
 
 def _is_source_cluster(cluster: ClusterRow, run: RunRow) -> bool:

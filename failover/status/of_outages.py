@@ -7,7 +7,7 @@ The parameter `found` lists the current outages.
 
 from collections.abc import Iterator
 
-from failover.model.text import capitalised, join_abbreviated
+from failover.model.text import capitalised, join_abbreviated, run_kind_text
 from failover.model.values import replace
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import RefusalRow, Status
@@ -162,9 +162,9 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
         return "No traffic or replicas can be moved while the state store is unavailable."
     if run is not None and run["state"] in UNFINISHED_STATES:
         return {
-            "running": f"The {run['run_kind']} is running: {progress_of(run)}.",
-            "awaiting-approval": f"The {run['run_kind']} waits for your approval.",
-            "halted": f"The {run['run_kind']} is halted and waits for you.",
+            "running": f"The {run_kind_text(run['run_kind'])} is running: {progress_of(run)}.",
+            "awaiting-approval": f"The {run_kind_text(run['run_kind'])} waits for your approval.",
+            "halted": f"The {run_kind_text(run['run_kind'])} is halted and waits for you.",
         }[run["state"]]
     if held := automation_hold(status):
         only_warm_up = not (status["doubt"] or status["freeze"] or status["pause"])
@@ -185,13 +185,13 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
             "their DNS records until the database has failed over."
         )
     if run is not None and _last_run_error(status, outage):
-        return f"The {run['run_kind']} failed, and automation will try again."
+        return f"The {run_kind_text(run['run_kind'])} failed, and automation will try again."
     if awaits_late_replicas(status, outage):
         return "Some of its replicas there have yet to start, or have only just started."
     if refusals := refusals_of(status, outage):
         return _describe_refusal(status, refusals[0])
     if run is not None and not (adaptive and run["state"] == "done"):
-        return f"The {run['run_kind']} ended as {run['state']}; not everything was moved."
+        return f"The {run_kind_text(run['run_kind'])} ended as {run['state']}; not everything was moved."
     if not adaptive and waits_for_own_run(status, outage):
         return "Automation moves the traffic after the run that it has under way."
     return adaptive or f"{NO_RUN_YET} {by_hand}"
@@ -302,9 +302,7 @@ def _not_moved_conditions(
         and not (outage.suspended and run["state"] == "done")
         and all(item["domain"] != outage.domain for item in status["recommendations"])
     ):
-        sentence = (
-            f"The {run['run_kind']} of {run['domain']} ended in the state {run['state']}: {run['sentence']}"
-        )
+        sentence = f"The {run_kind_text(run['run_kind'])} of {run['domain']} ended in the state {run['state']}: {run['sentence']}"
         yield replace(
             base,
             severity=Severity.WARN,
@@ -344,7 +342,7 @@ def recommendation_conditions(status: Status) -> Iterator[Condition]:
         yield Condition.of(
             "recommended",
             item["domain"],
-            sentence=f"Automation recommends the {item['run_kind']} of {item['domain']} for "
+            sentence=f"Automation recommends the {run_kind_text(item['run_kind'])} of {item['domain']} for "
             f"{', '.join(item['applications'])}. To start it:",
             commands=(f"failover {verb} {item['domain']}",),
         )

@@ -21,6 +21,11 @@ def is_current(status: Status) -> bool:
     return status.get("controller", "acting") == "acting"
 
 
+def leader_text(status: Status) -> str:
+    """The leader's state. The document has `acting` for a leader that is active."""
+    return status.get("controller", "acting").replace("acting", "active", 1)
+
+
 def inspected_at(status: Status) -> str:
     """Returns when replicas and DNS records were last read. Without a controller, a command may have read them after the status
     was written.

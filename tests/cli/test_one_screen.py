@@ -126,3 +126,22 @@ def test_a_controller_that_a_detach_left_behind_is_not_told_to_detach(copy: Row)
     status = leave(healthy_fleet()) | {"controller": "no word from any leader without etcd"}
     status["leader"]["copy"] = {"quorum": True, **copy}
     assert [one.code for one in etcd_conditions(status, 0.0)] == ["left-by-detach"]
+
+
+@pytest.mark.parametrize(("kind", "word"), [("preparation", "pre-scaling"), ("switch", "switchover")])
+def test_a_run_is_named_as_in_the_manual(kind: str, word: str) -> None:
+    status = run(healthy_fleet(), "halted", kind=kind)
+    shown = " ".join((*screen(status), *screen(status, wide=True)))
+    assert word in shown
+    assert not re.search(rf"\b{kind}\b", shown)
+
+
+def test_a_leader_with_an_old_status_is_not_called_acting() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        old = {"controller": "acting, but its last status is 40 s old", "age_s": 40.0}
+        status = fleet.controller.status() | old
+        for text in (fitted(status), " ".join(screen(status, wide=True)), explained(status)):
+            assert "acting" not in text
+        assert "active, but" in explained(status)
+
+    play(story, database_policy(beside=False))

@@ -22,7 +22,7 @@ from failover.model.policy import FenceMode, Mode, Policy
 from failover.model.text import join_abbreviated
 from failover.policy.confinement import with_files_in
 from failover.policy.lint.fleet import REFERENCES_NEEDED, VANTAGES_FOR_AUTO
-from failover.status.times import is_current
+from failover.status.times import is_current, leader_text
 
 VERDICTS_WITHIN_S = 45.0
 
@@ -76,7 +76,7 @@ def component_problems(layout: Layout, remote: Place) -> Iterator[str]:
         yield stop.sentence
         return
     if not is_current(status):
-        yield f"no leader is updating the status ({status.get('controller')})"
+        yield f"no leader is updating the status ({leader_text(status)})"
         return
     states = {one["vantage"]: one["state"] for one in status.get("controllers", ())}
     for site in layout.controllers if len(layout.controllers) > 1 else ():

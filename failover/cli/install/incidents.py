@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator
 
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
+from failover.model.text import run_kind_text
 from failover.status.document import Status
 from failover.status.outages import outages
 from failover.status.times import is_current
@@ -50,7 +51,10 @@ def incidents(status: Status, replaced: str = "") -> Iterator[tuple[str, str]]:
             yield OUTAGE, f"{one.name} is {one.verdict}, and that outage is not handled yet: {remedy}"
     for run in status["runs"]:
         if run["state"] == "running":
-            yield OPEN_RUN, f"the {run['run_kind']} of {run['domain']} is under way: wait for run {run['id']}"
+            yield (
+                OPEN_RUN,
+                f"the {run_kind_text(run['run_kind'])} of {run['domain']} is under way: wait for run {run['id']}",
+            )
 
 
 def unreachable_cluster_advice(status: Status | None, cluster: str) -> str:

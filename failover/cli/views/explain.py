@@ -12,7 +12,7 @@ from failover.cli.views.status_tables import cordons_of, replicas, stale_warning
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
 from failover.model.reasons import if_rebuilt
-from failover.model.text import without_name
+from failover.model.text import run_kind_text, without_name
 from failover.model.user import User
 from failover.status.causes import causes_of
 from failover.status.condition import Shown
@@ -28,7 +28,7 @@ from failover.status.suspension_texts import (
     SuspendedPlace,
     suspension_text,
 )
-from failover.status.times import is_current, seconds_of
+from failover.status.times import is_current, leader_text, seconds_of
 from failover.status.waiting import waiting_in
 
 Row = dict[str, Any]
@@ -135,7 +135,8 @@ def _overridden_by(
     domains = {domain for item in clusters for domain in domains_of(item)}
     names = {item["name"] for item in applications}
     return [
-        f"{run['actor']} started run {run['id']} ({run['run_kind']} of {run['domain']}){overriding(run['overrides'])}."
+        f"{run['actor']} started run {run['id']} "
+        f"({run_kind_text(run['run_kind'])} of {run['domain']}){overriding(run['overrides'])}."
         for run in status["runs"]
         if run.get("overrides") and (run["domain"] in domains or names & set(run["applications"]))
     ]
@@ -156,7 +157,7 @@ def _superseded(status: Status, applications: set[str], clusters: list[ClusterRo
     """Runs for these applications or domains that another run has superseded, and who did it."""
     domains = {domain for item in clusters for domain in domains_of(item)}
     return [
-        f"Run {run['id']} ({run['run_kind']} of {run['domain']}) was interrupted by "
+        f"Run {run['id']} ({run_kind_text(run['run_kind'])} of {run['domain']}) was interrupted by "
         f"another run: {run['sentence'] or run['waits_for']}."
         for run in status["runs"]
         if run.get("gives_way_to")
@@ -206,7 +207,7 @@ def _automation_blockers(status: Status) -> list[str]:
     """List the reasons that currently block all automation."""
     found = []
     if not is_current(status):
-        found.append(f"controller {status['controller']}")
+        found.append(f"controller {leader_text(status)}")
     if status["pause"]:
         found.append(
             f"paused {paused_by(status['pause'])}; `failover resume` ends the pause; manual commands still work"

@@ -12,7 +12,7 @@ from failover.cli.views.object_names import object_name
 from failover.model.command_words import command_sentence
 from failover.model.drills import DRILLS
 from failover.model.records import PROXIED, label_of
-from failover.model.text import ToldErrors, join_abbreviated
+from failover.model.text import ToldErrors, join_abbreviated, run_kind_text
 
 Row = dict[str, Any]
 """An entry as the store's reader gives it; `entry` is the event."""
@@ -145,7 +145,7 @@ def plan_title(plan: Row) -> str:
 
     domain = f"{plan['domain']['kind']}/{plan['domain']['name']}"
     names = [part["application"] for part in plan["applications"]]
-    return f"{plan['run_kind']} of {subject_of(plan['run_kind'], domain, names)}"
+    return f"{run_kind_text(plan['run_kind'])} of {subject_of(plan['run_kind'], domain, names)}"
 
 
 def record_change(change: Row) -> str:

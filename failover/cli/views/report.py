@@ -9,6 +9,7 @@ from failover.cli.views.journal_text import overriding
 from failover.cli.views.status_tables import state_of_run
 from failover.execution.guards.rules import unexplained_overrides
 from failover.execution.runs.phase_names import PHASES, early_dns_note
+from failover.model.text import run_kind_text
 
 if TYPE_CHECKING:
     from failover.execution.drills.report import ObjectiveResult
@@ -18,7 +19,7 @@ def write_report(
     made: dict[str, Any], objectives: "Sequence[ObjectiveResult]" = (), *, wide: bool = False
 ) -> None:
     """Write the report for a person."""
-    title = f"run {made['run']}: {made['run_kind']} of {made['domain']}, {state_of_run(made)}"
+    title = f"run {made['run']}: {run_kind_text(made['run_kind'])} of {made['domain']}, {state_of_run(made)}"
     render.paragraph(Coloured(title, Colour.BOLD))
     reason = f": {made['reason']}" if made["reason"] else ""
     about = [

@@ -6,7 +6,6 @@ from dataclasses import dataclass, replace
 
 from failover.cli import clock, render
 from failover.cli.render import Colour
-from failover.cli.views.status_tables import leader_text
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.text import join_abbreviated, one_line
 from failover.model.user import User
@@ -20,7 +19,7 @@ from failover.status.of_automation import reason_suffix
 from failover.status.outages import move_command
 from failover.status.scopes import Scopes
 from failover.status.suggested_commands import MOVE_COMMANDS, suggest_commands
-from failover.status.times import is_current
+from failover.status.times import is_current, leader_text
 
 INDENT = "   "
 ABOUT_VOTES = (CausePart.VERDICT, CausePart.UNSEEN)

@@ -13,7 +13,7 @@ from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
 from failover.model.reasons import if_rebuilt
 from failover.model.records import label_of
-from failover.model.text import without_name
+from failover.model.text import run_kind_text, without_name
 from failover.model.user import User
 from failover.status import drill_texts
 from failover.status.condition import Condition, Rank, Shown
@@ -43,7 +43,7 @@ from failover.status.suspension_texts import (
     suspended_answers,
 )
 from failover.status.table import kind_of
-from failover.status.times import inspected_at, is_current
+from failover.status.times import inspected_at, is_current, leader_text
 
 UNKNOWN_PART = " + ?"
 """Follows a count that leaves out workloads which cannot be read."""
@@ -119,11 +119,6 @@ def _member_state(member: EtcdMemberRow) -> str:
     if member["trouble"]:
         return "unavailable"
     return "leads" if member["leads"] else "follows" if member["voters"] else "answers"
-
-
-def leader_text(status: Status) -> str:
-    """The leader's state. The document has `acting` for a leader that is active."""
-    return status["controller"].replace("acting", "active", 1)
 
 
 def headlines(status: Status, conditions: Sequence[Condition]) -> list[Coloured]:
@@ -351,7 +346,7 @@ def run_table(runs: Sequence[RunRow]) -> Table:
     rows = [
         [
             item["id"],
-            item["run_kind"],
+            run_kind_text(item["run_kind"]),
             item["domain"],
             state_of_run(item),
             f"{item['changes_done']}/{item['changes']}",

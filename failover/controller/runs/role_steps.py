@@ -106,14 +106,14 @@ class RoleSteps:
             note = (
                 "read back: the role change had been applied"
                 if shows
-                else f"read back: the database member's configured role is {member.look.configured}"
+                else f"read back: the database member's configured role is {member.look.configured.text}"
             )
             entries.append(read_back_entry(progress.intent, landed=shows, note=note))
         if shows:
             entries.append(
                 done(
                     step.id,
-                    f"the configured role of the database member at {step.cluster} is {member.look.configured}",
+                    f"the configured role of the database member at {step.cluster} is {member.look.configured.text}",
                 )
             )
         if entries:

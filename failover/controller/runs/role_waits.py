@@ -70,7 +70,7 @@ class RoleWaits:
             seen = (
                 "reports its final WAL position"
                 if handover is not None
-                else f"reports the role {member.look.role}"
+                else f"reports the role {member.look.role.text}"
             )
             return StepDone(step=step.id, note=f"{step.cluster} {seen}", handover=handover)
         if step.until is AwaitedMemberState.LAST_POSITION and (
@@ -111,7 +111,7 @@ def _why_not_reached(
             look.obstacle
             or look.unsteady
             or look.detail
-            or f"the database member reports the role {look.role}"
+            or f"the database member reports the role {look.role.text}"
         )
     if until is AwaitedMemberState.CAUGHT_UP and not (
         member.follows and member.safe and member.safe.mono >= since_mono

@@ -11,6 +11,7 @@ from failover.controller.state.context import Context
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import subject_of
 from failover.model.steps import ClusterStep, Step, WaitReadyStep
+from failover.model.text import run_kind_text
 from failover.policy.consequences import OngoingMove, PolicyChangeContext
 
 
@@ -32,7 +33,7 @@ def _awaiting_failback(context: Context) -> Iterator[OngoingMove]:
         steps = (step for one in related for step in one.plan.steps)
         stand_ins = _clusters_of(steps, moved) | _changed_clusters(context, moved)
         yield OngoingMove(
-            title=f"{own[-1].plan.run_kind} of {domain}",
+            title=f"{run_kind_text(own[-1].plan.run_kind)} of {domain}",
             sources=tuple(sorted(sources)),
             stand_ins=tuple(sorted(stand_ins - sources)),
             applications=tuple(sorted(moved)),
@@ -65,7 +66,7 @@ def _moves_in_progress(context: Context) -> Iterator[OngoingMove]:
     for run in context.open_runs():
         plan = run.plan
         yield OngoingMove(
-            title=f"{plan.run_kind} of {subject_of(plan.run_kind, str(plan.domain), run.applications)}",
+            title=f"{run_kind_text(plan.run_kind)} of {subject_of(plan.run_kind, str(plan.domain), run.applications)}",
             run=run.id,
             sources=plan.sources,
             stand_ins=tuple(sorted(_clusters_of(plan.steps, set(run.applications)) - set(plan.sources))),

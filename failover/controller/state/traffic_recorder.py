@@ -6,7 +6,7 @@ from math import inf
 from failover.controller.state.shares import DnsShares, dns_shares, share_points
 from failover.model.endpoints import PublishedValues
 from failover.model.policy import Policy
-from failover.model.text import join_abbreviated
+from failover.model.text import join_abbreviated, run_kind_text
 from failover.model.time import Now
 from failover.model.traffic_history import (
     MARGIN_S,
@@ -160,7 +160,9 @@ class TrafficRecorder:
                 self._runs.add(key := (run["id"], closed))
                 if seconds_of(at) > self.history.until if known is None else key not in known:
                     end = run.get("outcome", "done") if run["state"] == "done" else run["state"]
-                    text = f"{run['run_kind']} of {run['domain']}: {end if closed else 'planned'}"
+                    text = (
+                        f"{run_kind_text(run['run_kind'])} of {run['domain']}: {end if closed else 'planned'}"
+                    )
                     yield TrafficMark(seconds_of(at), MarkKind.RUN, text, tuple(run["applications"]))
 
 

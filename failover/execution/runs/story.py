@@ -26,7 +26,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.records import PROXIED, RecordChange, Verification
 from failover.model.step_names import step_name, step_name_by_id
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, WaitReadyStep
-from failover.model.text import ToldErrors, counted, join_abbreviated
+from failover.model.text import ToldErrors, counted, join_abbreviated, run_kind_text
 
 RUN_NAMES = {
     RunKind.PREPARATION: "pre-scaling for {}",
@@ -42,7 +42,7 @@ def run_name(plan: Plan) -> str:
     subject = plan.subject if plan.run_kind.about_applications else plan.domain.name
     if plan.run_kind is RunKind.PREPARATION and not plan.sources:
         return f"the {'start' if plan.prepares else 'stop'} of the standby in {subject}"
-    return RUN_NAMES.get(plan.run_kind, f"the {plan.run_kind} of {{}}").format(subject)
+    return RUN_NAMES.get(plan.run_kind, f"the {run_kind_text(plan.run_kind)} of {{}}").format(subject)
 
 
 @dataclass(slots=True)

@@ -149,8 +149,7 @@ class DatabaseSituation:
             return "it is fenced"
         if member.answers(self.now) and member.look.role is not MemberRole.UNKNOWN:
             return (
-                "it answers as "
-                f"{'a ' * (member.look.role is not MemberRole.STOPPED)}{'standby database' if member.look.role is MemberRole.COPY else member.look.role}"
+                f"it answers as {'a ' * (member.look.role is not MemberRole.STOPPED)}{member.look.role.text}"
             )
         return (
             member.error.removeprefix(f"{cluster}: ")

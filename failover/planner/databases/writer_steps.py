@@ -200,7 +200,7 @@ def follow_notes(decision: WriterDecision) -> Iterator[str]:
         deposed = source in decision.deposes or found.state.record.deposal(source) is not None
         if deposed and source not in decision.fences and not found.member(source).is_fenced:
             yield (
-                f"the copy at {name} (a standby database) will replicate from {decision.target} instead "
+                f"the standby database at {name} will replicate from {decision.target} instead "
                 f"of the old writer at {source}. Any writes that reach this standby just before the "
                 f"change are erased there, and remain only at {source}"
             )

@@ -410,7 +410,10 @@ class NothingIsErased(DatabaseOracle):
         """
         members = self.database.members
         unseen = members[change.cluster].log.index(erased) >= (change.position or 0)
-        words = (f"the copy at {change.cluster} ", f"are erased there, and remain only at {erased.member}")
+        words = (
+            f"the standby database at {change.cluster} ",
+            f"are erased there, and remain only at {erased.member}",
+        )
         notes = (note for part in run.plan.applications for note in part.notes)
         said = any(all(one in note for one in words) for note in notes)
         return unseen and said and erased in members[erased.member].log
