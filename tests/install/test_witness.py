@@ -1,4 +1,4 @@
-"""Two regions and a witness, as docs/guides/two-regions.md has them. The clusters look like EKS, GKE and AKS. In order."""
+"""Two regions and a witness, as docs/guides/high-availability.md has them. The clusters look like EKS, GKE and AKS. In order."""
 
 import re
 from collections.abc import Iterator
@@ -48,7 +48,9 @@ def write_policies(fleet: Installation) -> None:
     policies.add_pager(fleet.rig)
     policies.add_zone(fleet.rig)
     policies.change_spec(fleet.rig, "fleet", profile="fast")
-    (spec,) = re.findall(r"```yaml\n(.*?)```", (CHECKOUT / "docs/guides/two-regions.md").read_text(), re.S)
+    (spec,) = re.findall(
+        r"```yaml\n(.*?)```", (CHECKOUT / "docs/guides/high-availability.md").read_text(), re.S
+    )
     application = (fleet.laptop.home / "policies/web.yaml").read_text().partition("spec:")[0] + spec
     fleet.laptop.write(
         "policies/web.yaml", application.replace("example.com", ZONE).replace("ttl: 60s", "ttl: 5s")
@@ -67,7 +69,7 @@ def test_a_witness_makes_three_of_two_sites(fleet: Installation) -> None:
     write_policies(fleet)
     images = f"--image {IMAGE} --image central={NEXT_IMAGE}"
     line = f"failover install east west central {images} {policies.REFERENCE_OPTIONS} --yes {PATIENTLY}"
-    assert re.search("volume provisioner [^.]*docs/guides/eks.md", fleet.type(line, exits.ERROR))
+    assert re.search("volume provisioner [^.]*docs/guides/clouds.md#eks", fleet.type(line, exits.ERROR))
     fleet.regions["east"].apply(EBS_DRIVER)
 
     with preferred_arm_node(fleet.regions["central"]) as refused:

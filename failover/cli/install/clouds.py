@@ -1,7 +1,7 @@
 """Recognises EKS, GKE and AKS, so that `failover install` can propose Helm values for the controller's load balancer and disks.
 
 For example, on EKS it asks for a Network Load Balancer (NLB). The user's `--values` take precedence. A `Site` is a cluster into
-which failover is installed. The values follow the vendors' documentation, which docs/guides/eks.md, gke.md and aks.md cite.
+which failover is installed. The values follow the vendors' documentation, which docs/guides/clouds.md cites.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -69,7 +69,7 @@ class Cloud:
 
     @property
     def page(self) -> str:
-        return f"docs/guides/{self.name.lower()}.md"
+        return f"docs/guides/clouds.md#{self.name.lower()}"
 
 
 ON_AUTO_MODE = [{"matchLabelExpressions": [{"key": "eks.amazonaws.com/compute-type", "values": ["auto"]}]}]

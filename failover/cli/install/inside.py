@@ -22,7 +22,7 @@ CONNECT_TIMEOUT_S = 8.0
 def how_to_open(host: str, for_whom: str = "") -> str:
     """Return advice on opening a port. An AWS load balancer is internal unless its Service says otherwise."""
     scheme = (
-        ", and check that the Service has `aws-load-balancer-scheme: internet-facing` (docs/guides/eks.md)"
+        ", and check that the Service has `aws-load-balancer-scheme: internet-facing` (docs/guides/clouds.md)"
     )
     return f"open that port{for_whom}{scheme if '.elb.' in host else ''}"
 

@@ -110,7 +110,7 @@ def _explain_two_site_refusal(place: Place, policy: Policy, contexts: Sequence[s
             f"  Include the witness cluster too: `{command}`."
             if known
             else "  Add a small cluster in a third region, which runs a controller and no application: "
-            f"`failover join CONTEXT --witness`, then `{command}`. See docs/guides/two-regions.md."
+            f"`failover join CONTEXT --witness`, then `{command}`. See docs/guides/high-availability.md."
         )
         + "\n  Or name a single context: that installs one controller, which fails if its cluster does."
     )
