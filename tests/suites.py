@@ -166,6 +166,7 @@ SLOWEST = (
     "policy/test_fuzz.py",
     "promises/test_moves.py",
     "promises/test_release.py",
+    "promises/test_suspension.py",
     "promises/test_wire.py",
     "simulation/test_faults_bite.py",
     "simulation/test_open_connections.py",

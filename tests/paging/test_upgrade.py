@@ -11,8 +11,8 @@ from tests.paging.stories import a_told_fleet
 PROMISES = Path(__file__).parents[1] / "promises"
 
 
-@pytest.mark.parametrize("release", ["0.3.0", "before-incidents"])
-def test_an_incident_takes_over_the_open_pages(release: str) -> None:
+@pytest.mark.parametrize(("release", "pages"), [("0.3.0", 2), ("before-incidents", 2), ("0.4.0", 1)])
+def test_an_incident_takes_over_the_open_pages(release: str, pages: int) -> None:
     text = (PROMISES / release / "outbox.json").read_text()
     keys = {("pager", f"failover/test/{one['topic']['key']}") for one in json.loads(text)["threads"]}
 
@@ -25,7 +25,7 @@ def test_an_incident_takes_over_the_open_pages(release: str) -> None:
         fleet.receivers.open |= keys
         fleet.boot()
         await fleet.clock.sleep(130)
-        assert (len(keys), fleet.receivers.received) == (2, [])
+        assert (len(keys), fleet.receivers.received) == (pages, [])
         fleet.revive_cluster("north-1")
         await fleet.until(lambda: not fleet.receivers.open, seconds=400, step=5)
         assert fleet.receivers.pages("pager") == []

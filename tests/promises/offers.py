@@ -166,6 +166,9 @@ def metrics() -> Iterator[str]:
         for sample in family.samples:
             labels = ",".join(sorted(sample.labels))
             yield f"{sample.name}{{{labels}}}" if labels else sample.name
+    for one in sink.registry._collector_to_names:  # a gauge with labels has no sample until it is set
+        if one._type == "gauge" and one._labelnames:
+            yield f"{one._name}{{{','.join(sorted(one._labelnames))}}}"
 
 
 def events() -> Iterator[str]:

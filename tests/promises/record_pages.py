@@ -8,8 +8,8 @@ async def record() -> None:
     fleet = await a_told_fleet()
     await fleet.controller.command({"actor": "ada@desk", "verb": "pause", "reason": "upgrade"})
     fleet.kill_cluster("north-1")
-    await fleet.until(lambda: len(fleet.receivers.open) == 2, seconds=90, step=1)
-    await fleet.clock.sleep(3)
+    await fleet.until(lambda: fleet.receivers.open, seconds=90, step=1)
+    await fleet.clock.sleep(10)
     print(fleet.disk.documents["outbox"][1])
     await fleet.stop()
 

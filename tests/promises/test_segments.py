@@ -20,7 +20,8 @@ from tests.store.test_segments import seal_all, sql, verified, with_small_segmen
 
 HERE = Path(__file__).parent
 DRILLS_RELEASE = HERE / "drills-release"
-STORES = ("first/state/failover.db", "first/troubled.db", "drills-release/failover.db.xz")
+SUSPENDED = "0.4.0/suspended.db.xz"
+STORES = ("first/state/failover.db", "first/troubled.db", SUSPENDED, "drills-release/failover.db.xz")
 AFTER_RETENTION = "0.3.0/after-retention.db.xz"
 BEFORE_SUSPENSIONS = "before-suspensions/after-retention.db.xz"
 CHECKPOINT = lzma.decompress((DRILLS_RELEASE / "checkpoint-1.json.xz").read_bytes()).decode()

@@ -20,19 +20,24 @@ async def on_volume(world: ThreeControllers, region: str) -> set[str]:
     return {one.key for one in copy.pages} if copy else set()
 
 
+async def page_alone_and_die(volumes: Path) -> ThreeControllers:
+    world = ThreeControllers(1, volumes, replace(policy(), notifiers=(PAGER,)))
+    world.start("north")
+    world.start_vantages()
+    await world.until(lambda: world.acting() == ["north"], seconds=30)
+    world.etcd.dead = {"south", "west"}
+    for region in REGIONS:
+        world.kill_cluster(f"{region}-1")
+    await world.until(lambda: "no-controller" in world.receivers.pages("pager"), seconds=90)
+    await world.clock.sleep(2)
+    await world.end("north", cleanly=False)
+    return world
+
+
 @pytest.mark.parametrize("leader", ["north", "south"])
 def test_a_sender_passes_its_pages_on_as_leader_and_as_standby(tmp_path: Path, leader: str) -> None:
     async def story() -> None:
-        world = ThreeControllers(1, tmp_path, replace(policy(), notifiers=(PAGER,)))
-        world.start("north")
-        world.start_vantages()
-        await world.until(lambda: world.acting() == ["north"], seconds=30)
-        world.etcd.dead = {"south", "west"}
-        for region in REGIONS:
-            world.kill_cluster(f"{region}-1")
-        await world.until(lambda: "no-controller" in world.receivers.pages("pager"), seconds=90)
-        await world.clock.sleep(2)
-        await world.end("north", cleanly=False)
+        world = await page_alone_and_die(tmp_path)
         assert "no-controller" in await on_volume(world, "north")
 
         world.etcd.dead.clear()
