@@ -106,7 +106,7 @@ def test_a_failure_of_helm_is_told_without_secrets(
     ("name", "sentence"),
     [
         ("valeus.yaml", "there is no file 'valeus.yaml' in web; did you mean 'values.yaml'?"),
-        ("../prod.yaml", "'../prod.yaml' lies outside the policy folder: move it into web"),
+        ("../prod.yaml", "'../prod.yaml' lies outside {folder}: move it into web"),
         ("templates", "there is no file 'templates' in web"),
     ],
 )
@@ -116,7 +116,7 @@ def test_values_name_files_in_the_policy_folder(tmp_path: Path, name: str, sente
     folder.mkdir()
     chart_at(folder, f"  values: [{name}]\n")
     (problem,) = told(folder, load_rendered(folder))
-    assert problem.startswith(f"web.yaml:9:12: spec.values[0]: {sentence}")
+    assert problem.startswith(f"web.yaml:9:12: spec.values[0]: {sentence.format(folder=folder)}")
 
 
 @pytest.mark.parametrize("name", ["prod.yaml", "environments/prod.yaml"])

@@ -58,8 +58,8 @@ NETWORK = "is a remote reference"
         ("transformers: ['{apiVersion: builtin, kind: PatchTransformer, path: \"http://git.example/p\"}']", NETWORK),
         ("generators: [plugin.yaml]", "configures a plugin"),
         ("helmCharts: [{name: db}]", "helmCharts: inflates a Helm chart"),
-        ("resources: [../../../outside]", "'../../../outside' is outside the policy folder"),
-        ("resources: [../link]", "'../link' is outside the policy folder"),
+        ("resources: [../../../outside]", "'../../../outside' is outside {folder}: copy it"),
+        ("resources: [../link]", "'../link' is outside {folder}: copy it"),
         ("resources: [gone.yaml]", "there is no 'gone.yaml' in shared/base"),
         ("resources: [..]", "'..' has no kustomization.yaml"),
         ("resources: [", "is not YAML"),
@@ -78,7 +78,7 @@ def test_a_reference_of_a_base_is_refused_before_anything_runs(
     runs = stand_in(tmp_path, monkeypatch, "kustomize", "exit 1")
     (problem,) = told(folder, load_rendered(folder))
     assert problem.startswith("shared/base/")
-    assert sentence in problem
+    assert sentence.format(folder=folder) in problem
     assert "swordfish" not in problem
     assert not runs.read_text()
 

@@ -34,7 +34,7 @@ def values_files(item: Parsed, chart: Path, root: Path) -> tuple[tuple[Path, ...
             found.append(inside[0])
             continue
         if paths:
-            sentence = f"{quote_value(name)} lies outside the policy folder: move it into {chart}"
+            sentence = f"{quote_value(name)} lies outside {root}: move it into {chart}"
         else:
             near = closest_name(
                 name, [path.name for path in real.glob("*") if path.suffix.lower() in SUFFIXES]

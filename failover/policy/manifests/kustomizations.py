@@ -154,12 +154,10 @@ class KustomizeReferences:
         if _REMOTE.match(text) or (not there and re.search(r"\?(ref|version)=|\.git(/|$)|\.\w+/.*//", text)):
             sentence = (
                 "is a remote reference, but failover renders without network access: copy it "
-                "into the policy folder (`kustomize localize` does that)"
+                f"into {self._root} (`kustomize localize` does that)"
             )
         elif not real.is_relative_to(self._root):
-            sentence = (
-                f"{quote_value(text)} is outside the policy folder {self._root}: copy it into that folder"
-            )
+            sentence = f"{quote_value(text)} is outside {self._root}: copy it into that folder"
         elif exist and not there:
             self.missing.append(real)
             sentence = f"there is no {quote_value(text)} in {folder}: add it, or correct the name"
