@@ -22,7 +22,10 @@ JUDGED_REQUESTS = 30
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LabRequest:
-    """One request. `at`: its start on the monotonic clock. `cluster` is empty if DNS led to none."""
+    """One request. `cluster` is empty if DNS led to none.
+
+    `at`: its end on the monotonic clock, because a fault also breaks the requests that began just before it.
+    """
 
     at: float
     cluster: str
@@ -63,7 +66,9 @@ class LabClients:
             served = one is not None and _is_served(
                 f"{application}.{ZONE}", one.address, one.endpoint_port, tls
             )
-            self.requests.append(LabRequest(at=now, cluster=one.name if one else "", served=served))
+            self.requests.append(
+                LabRequest(at=time.monotonic(), cluster=one.name if one else "", served=served)
+            )
 
 
 def _is_served(host: str, address: str, port: int, tls: ssl.SSLContext) -> bool:
