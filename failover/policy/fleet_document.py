@@ -47,7 +47,7 @@ class HoldDown(Document):
 
 
 class ObjectiveDocument(Document):
-    """`objective` limits how many probes of a cluster's endpoint may fail or be slow. A cluster with too many failed or slow probes is reported as `DEGRADED`, but is not evacuated and replicas."""
+    """`objective` limits how many probes of a cluster's endpoint may fail or be slow. A cluster with too many failed or slow probes is reported as `DEGRADED`, but is not evacuated."""
 
     errors_percent: float = Field(
         7.0,
