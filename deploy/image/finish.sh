@@ -28,6 +28,6 @@ for packages in "login libpam-runtime libpam-modules libpam-modules-bin" \
 done
 rm -rf /var/cache/debconf /var/lib/dpkg/*-old /usr/share/bash-completion /usr/share/lintian
 
-find / -xdev -type f -perm /6000 -exec chmod a-s {} +
+find / -xdev -path /dev -prune -o -type f -perm /6000 -exec chmod a-s {} +
 : >/etc/resolv.conf
 : >/etc/hostname
