@@ -87,6 +87,7 @@ RUN_IN_ANOTHER_FORM = {
     "It starts a lab. tests/lab/test_faults.py runs it with --no-controller.": ("failover lab up",),
     "It starts a lab. tests/lab/test_scenarios.py runs every scenario with -o json.": (
         "make demo",
+        "failover lab run demo",
         "failover lab run failback",
         "failover lab run database-loss",
         "failover lab run SCENARIO",
