@@ -308,6 +308,14 @@ class Plan:
         return tuple(dict.fromkeys((*owners, *(step.application for step in self.steps))))
 
     @cached_property
+    def found_drained(self) -> frozenset[ApplicationName]:
+        """The applications whose drain it only records, after the journal lost the first one. They have baselines, but no step."""
+        if self.run_kind is not RunKind.DRAIN:
+            return frozenset()
+        planned = frozenset(part.application for part in self.applications if part.left_out is None)
+        return planned.intersection(row.application for row in self.resting or ()).difference(self.changed)
+
+    @cached_property
     def by_target(self) -> Mapping[str, tuple[Step, ...]]:
         """The steps by the cluster or zone that must answer for them, in plan order."""
         return _grouped(self.steps, target_of)
@@ -394,11 +402,11 @@ class Plan:
 
     @property
     def is_empty(self) -> bool:
-        """Whether the plan has nothing to do: no change, no wait for a Job or rollout, and no move of an application to replicas
-        that already run in its other clusters.
+        """Whether the plan has nothing to do: no change, no wait for a Job or rollout, no drain to record, and no move of an
+        application to replicas that already run in its other clusters.
         """
         moved = {part.application for part in self.applications if part.capacity_lost}
-        return not any(
+        return not self.found_drained and not any(
             is_change(step)
             or isinstance(step, WaitObjectStep)
             or (isinstance(step, WaitReadyStep) and step.rollout)

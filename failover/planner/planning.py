@@ -60,7 +60,7 @@ from failover.planner.steps.shed import renumber_shed_steps
 from failover.planner.steps.split import split_large_steps
 from failover.planner.summary import summarize_plan
 from failover.planner.target.baseline_recording import baseline_rows
-from failover.planner.target.lost_moves import stranded_writers
+from failover.planner.target.lost_moves import drained_by_lost_move, only_recorded, stranded_writers
 from failover.planner.target.unread_demand import assumed_demands, with_assumption_noted, with_demands
 from failover.planner.together.groups import published_in
 from failover.planner.together.placing import Cases, place_together
@@ -497,6 +497,8 @@ def _assemble(
     parts = [with_connection_drain(fleet, with_release_note(fleet, part)) for part in parts]
     parts = parts if refusals or request.run_kind.removes_objects else with_cron_jobs(fleet, parts)
     parts = with_missing_workloads(fleet, parts)
+    drained = drained_by_lost_move(fleet, parts)
+    parts = [only_recorded(part) if part.plan.application in drained else part for part in parts]
     steps = renumber_shed_steps(step for part in parts for step in part.steps)
     steps = sort_by_dependencies(steps) if any(part.plan.database for part in parts) else steps
     named = fleet.sources.union(cluster for application in concerned for cluster in application.clusters)
@@ -524,7 +526,7 @@ def _assemble(
         previous=request.previous,
         connection_drain_s=request.connection_drain_s,
         keep_running=request.keep_running,
-        resting=baseline_rows(fleet, applications, steps),
+        resting=baseline_rows(fleet, applications, steps, drained),
         reached=tuple(
             name
             for name, kind in verdicts

@@ -157,6 +157,7 @@ def moved_applications(run: Run) -> tuple[ApplicationName, ...]:
         and step.application not in scaled
         and may_have_applied(run.steps[step.id])
     }
+    gone |= run.plan.found_drained
     return tuple(name for name in run.applications if name in gone | ready and not is_database_part(name))
 
 

@@ -5,12 +5,12 @@ return to. Only a deploy, a rebalance and a `sync` that moves replicas which can
 `resting` holds a baseline, and `own` in a placement row holds the new baseline that the plan sets.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec import structs
 
 from failover.model.baseline_records import OUTSIDE, BaselineReplicas
-from failover.model.ids import ClusterName
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application, PlacementRule, Workload
 from failover.model.steps import ScaleStep, Step
@@ -31,12 +31,15 @@ from failover.planner.target.target import may_change
 
 
 def baseline_rows(
-    fleet: FleetView, parts: Sequence[ApplicationPlan], steps: Sequence[Step]
+    fleet: FleetView,
+    parts: Sequence[ApplicationPlan],
+    steps: Sequence[Step],
+    found_drained: Collection[ApplicationName] = (),
 ) -> tuple[BaselineReplicas, ...]:
     """Returns the baseline rows of every workload that the plan moves or scales, or that differs from its baseline."""
     scales = [step for step in steps if isinstance(step, ScaleStep)]
     scaled, by_name = {step.workload for step in scales}, {part.application: part for part in parts}
-    names = {step.application for step in steps} | {step.owner for step in scales}
+    names = {step.application for step in steps} | {step.owner for step in scales} | set(found_drained)
     if fleet.request.run_kind is RunKind.FAILBACK:
         names |= {part.application for part in parts if part.left_out is None}
     moves = bool(fleet.sources) and not fleet.request.run_kind.about_applications

@@ -7,11 +7,16 @@ explains that.
 
 from collections.abc import Iterator, Sequence
 
-from failover.model.ids import ClusterName
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
+from failover.model.steps import is_change
+from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
+from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.target.baseline import baseline_of
+from failover.planner.together.groups import published_in
 
 
 def stranded_writers(fleet: FleetView, application: Application) -> Iterator[tuple[WorkloadRef, ClusterName]]:
@@ -36,6 +41,30 @@ def emptied_by_lost_move(fleet: FleetView, application: Application) -> list[Clu
         if not is_single_writer(fleet, one)
     ]
     return sorted({name for _, name in _emptied(fleet, application, recovered)})
+
+
+def drained_by_lost_move(fleet: FleetView, parts: Sequence[ApplicationSteps]) -> set[ApplicationName]:
+    """For a drain that changes nothing: the applications that a run which is missing from the journal took off its sources."""
+    steps = (step for part in parts for step in part.steps)
+    if fleet.request.run_kind is not RunKind.DRAIN or any(map(is_change, steps)):
+        return set()
+    planned = {part.plan.application for part in parts if not (part.plan.left_out or part.plan.capacity_lost)}
+    return {
+        application.name
+        for application in fleet.policy.applications
+        if application.name in planned
+        for workload in application.workloads
+        for name, record in fleet.moves.records.get(workload.ref, {}).items()
+        if name in fleet.sources and (name, application.name) not in fleet.snapshot.away
+        if record.set_to < record.resting.replicas
+        if not (application.dns and name in published_in(fleet, application))
+    }
+
+
+def only_recorded(part: ApplicationSteps) -> ApplicationSteps:
+    """The part without its waits, which precede no change. See `Plan.found_drained`."""
+    note = "already drained by a run that the journal lacks; this run records the drain"
+    return replace(part, plan=replace(part.plan, notes=(*part.plan.notes, note)), steps=())
 
 
 def _emptied(
