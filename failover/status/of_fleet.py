@@ -186,7 +186,7 @@ def slow_cluster_conditions(status: Status) -> Iterator[Condition]:
         only = () if all_there else applications
         sentence = (
             f"cluster {cluster} serves clients of {', '.join(applications)} slowly or with errors, while other "
-            "clusters respond normally. Automation has not moved this traffic. To move it yourself:"
+            "clusters respond normally. Automation has not moved this traffic; a drain moves it."
         )
         yield Condition.of(
             "badly-served", cluster, sentence=sentence, commands=(move_command(cluster, *only),)

@@ -233,3 +233,10 @@ def test_explain_offers_no_evacuation_for_a_failure_everywhere(capsys: pytest.Ca
         assert (shown.count("no-target:"), shown.count("failover evacuate")) == (1, 0)
 
     play(story, probed_policy(Mode.AUTO))
+
+
+def test_the_wide_status_announces_no_command_that_it_has_already_shown() -> None:
+    lines = screen(fail(served(), "ledger", "south-1"), columns=400, wide=True)
+    (index,) = (number for number, one in enumerate(lines) if "slowly or with errors" in one)
+    assert "failover drain" in "".join(lines[: index + 2])
+    assert not lines[index].endswith(":") or "failover drain" in "".join(lines[index + 1 : index + 2])

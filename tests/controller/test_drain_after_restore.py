@@ -50,3 +50,18 @@ def test_a_repeated_drain_is_recorded_once_and_a_failback_undoes_it(keep_running
         assert (fleet.published(), fleet.wanted()) == before
 
     play(story, with_room_in_south(5))
+
+
+def test_the_zone_overrules_the_records_that_the_restored_journal_wrote_last() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await fleet.carry_out("drain", DOMAIN)
+        await fleet.clock.sleep(90)
+        await fleet.carry_out("failback", DOMAIN)
+        await lose_a_drain(fleet)
+        assert fleet.controller is not None
+        (shop,) = fleet.controller.status()["applications"]
+        shown = [one["cluster"] for one in shop["clusters"] if one["published"]]
+        assert shown == fleet.published() == [NORTH, SOUTH]
+        assert "clients-fail" not in fleet.conditions()
+
+    play(story, with_room_in_south(5))

@@ -38,7 +38,9 @@ class ScopeFinder:
         if (records := (history, dict(observed.zones))) != self._records:
             self._records, self._published = (
                 records,
-                published_clusters(policy, history.written, observed.zones),
+                published_clusters(
+                    policy, history.written, observed.zones, history.written_before(context.started_at)
+                ),
             )
         inputs = (history, policy, knative, starting, self._published, workloads)
         if inputs != self._inputs:

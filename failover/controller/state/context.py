@@ -122,6 +122,7 @@ class Context:
     kept_counts: KeptCounts = field(default_factory=KeptCounts)
     member_targets: Callable[[], Mapping[tuple[str, str], tuple[str, ...]]] = dict
     """By steered DNS name and cluster: where its routing record leads."""
+    started_at: datetime = field(init=False)
     checks: Checks = field(init=False)
     services: Services = field(init=False)
     probe_of: Callable[[Subject], ProbeDefinition | None] = lambda _: None
@@ -152,6 +153,7 @@ class Context:
     _people_text: str = ""
 
     def __post_init__(self) -> None:
+        self.started_at = self.ports.clock.now().wall
         self.checks = Checks(lambda: self.ports.clock.now().mono)
         self.services = Services(self)
         self.observed.on_inventory = self.note_demand

@@ -98,7 +98,9 @@ def build_status(
     runs, held = history.runs, context.blocked_reasons()
     desired, differences = comparison.rows()
     unserved_since = unserved.since(judgement, now)
-    published = published_clusters(policy, history.written, observed.zones)
+    published = published_clusters(
+        policy, history.written, observed.zones, history.written_before(context.started_at)
+    )
     in_use = used_again(history, published)
     moves = _moves(context, history.away - in_use, now)
     cached = cached_places(policy, runs, now.wall)

@@ -21,17 +21,23 @@ CACHED_MAX = timedelta(days=1)
 
 
 def published_clusters(
-    policy: Policy, desired: Iterable[RecordSet], zones: Mapping[ZoneName, ZoneState]
+    policy: Policy,
+    desired: Iterable[RecordSet],
+    zones: Mapping[ZoneName, ZoneState],
+    inherited: Collection[tuple[str, str]] = (),
 ) -> dict[ApplicationName, frozenset[ClusterName]]:
     """Returns the clusters to which each application's DNS names point.
 
     Uses what runs wrote last (`desired`), or else the zone. Weights that a record's owner sets always come from the zone. If
     neither source is available, all clusters of the DNS name count. Clusters that a name does not list count if they have all
     its clients.
+
+    `inherited`: the record sets last written before this controller started. The zone overrules them, because a restored
+    journal lacks later writes.
     """
     written = {item.key: item for item in desired}
     values = published_values(policy.fleet.clusters)
-    return {item.name: _published(item, written, values, zones) for item in policy.applications}
+    return {item.name: _published(item, written, values, zones, inherited) for item in policy.applications}
 
 
 def _published(
@@ -39,13 +45,15 @@ def _published(
     written: Mapping[tuple[str, str], RecordSet],
     values: Mapping[tuple[RecordType, ClusterName], Sequence[str]],
     zones: Mapping[ZoneName, ZoneState],
+    inherited: Collection[tuple[str, str]],
 ) -> frozenset[ClusterName]:
     found: set[ClusterName] = set()
     for name in application.dns:
         key = (absolute_name(name.name), name.record_type.value)
         zone = zones.get(name.zone)
         read = zone.find(key[0], name.record_type) if zone is not None else None
-        held = read if read is not None and read.has_owners_weights else written.get(key) or read
+        zone_decides = read is not None and (read.has_owners_weights or key in inherited)
+        held = read if zone_decides else written.get(key) or read
         if held is None and zone is None:
             found.update(name.clusters)
         elif held is not None:

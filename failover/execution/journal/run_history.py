@@ -93,6 +93,7 @@ class RunHistory:
         """`before`: the history that this one replaces. Runs that have not changed since keep their summaries."""
         self.runs, self.policy, self._folded = runs, policy, folded or Folded()
         self._suspensions = suspensions or {}
+        self._written_before: tuple[datetime, frozenset[tuple[str, str]]] | None = None
         self._settled: tuple[Sequence[Run], BaselineRecordMap] | None = None
         """The first runs, which had ended before the next one opened, and the records after them."""
         if before is not None and before._folded is self._folded:
@@ -171,6 +172,13 @@ class RunHistory:
     @cached_property
     def written(self) -> tuple[RecordSet, ...]:
         return written_records(self.runs)
+
+    def written_before(self, at: datetime) -> frozenset[tuple[str, str]]:
+        """The keys of the `written` record sets that no run has written since `at`."""
+        if self._written_before is None or self._written_before[0] != at:
+            newer = {one.key for one in written_records(self.runs, since=at)}
+            self._written_before = at, frozenset(one.key for one in self.written) - newer
+        return self._written_before[1]
 
     @cached_property
     def former_ttls(self) -> dict[tuple[ZoneName, str, str], int]:

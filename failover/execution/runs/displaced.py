@@ -170,7 +170,7 @@ def returned_applications(run: Run) -> tuple[ApplicationName, ...]:
     return tuple(name for name in run.applications if name not in open_)
 
 
-def written_records(runs: Iterable[Run]) -> tuple[RecordSet, ...]:
+def written_records(runs: Iterable[Run], since: datetime | None = None) -> tuple[RecordSet, ...]:
     """The record set that runs last wrote for each name and type, in any zone: all providers of a name must serve the same."""
     found: dict[tuple[str, str], RecordSet] = {}
     steps = [
@@ -179,8 +179,9 @@ def written_records(runs: Iterable[Run]) -> tuple[RecordSet, ...]:
         for step in run.plan.steps
         if isinstance(step, ChangeRecordsStep) and landed(run, step.id)
     ]
-    for _, step, sent in sorted(steps, key=lambda one: one[0]):
-        found.update({held.key: held for held in (*(change.after for change in step.changes), *sent)})
+    for at, step, sent in sorted(steps, key=lambda one: one[0]):
+        if since is None or at >= since:
+            found.update({held.key: held for held in (*(change.after for change in step.changes), *sent)})
     return tuple(found[key] for key in sorted(found))
 
 
