@@ -41,10 +41,12 @@ class LabRegion:
         self._balancers: list[LabLoadBalancers] = []
         self._operators: dict[str, Operator] = {}
         self._flapping: dict[tuple[str, str], asyncio.Task[None]] = {}
+        self._new: set[str] = set()
         for one in config["clusters"]:
             store = ObjectStore()
             if not Ledger(Path(one["ledger"])).restore(store):
                 create_objects(store, one, config["workloads"])
+                self._new.add(one["name"])
             kubelets = Kubelets(store=store, ready_s=float(config["ready_s"]))
             access = TokenTable({config["token"]: ("failover-lab", ALLOW_ALL_RULES)})
             server = ApiServer(store, access, kubelets, host="127.0.0.1", port=one["api_port"], tls=tls)
@@ -63,8 +65,10 @@ class LabRegion:
         """Start the region's database operators, API servers, endpoints and load balancers."""
         for operator in self._operators.values():
             await operator.start()
-        for server in self.servers.values():
+        for name, server in self.servers.items():
             await server.start()
+            if name in self._new:  # DNS already leads here, so starting pods would be an incident
+                server.kubelets.skip_startup()
         for endpoint in self.endpoints.values():
             await endpoint.start()
         for balancers in self._balancers:

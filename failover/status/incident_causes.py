@@ -52,9 +52,10 @@ def _row_of(cause: IncidentCause, at: str, down: set[str], *, minor: bool) -> In
 
 
 def _is_another_fault(before: IncidentCauseRow, new: IncidentCauseRow, at: str) -> bool:
-    """A warning lends neither its words nor its date to a later fault in the same place."""
+    """A warning lends neither its words nor its date to a later fault in the same place. Nor do errors that have ended."""
     if not before.get("minor"):
-        return False
+        ended = seconds_of(new["since"]) - _end_s(before) >= BLIP_S
+        return ended and bool(before.get("errors_in")) and not (before.get("down") or new["errors_in"])
     if before["until"]:
         gap_s = seconds_of(at) - seconds_of(before["until"])
         return before["summary"] != new["summary"] or gap_s > RETURNS_WITHIN_S

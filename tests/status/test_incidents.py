@@ -189,3 +189,13 @@ def test_a_cause_is_recorded_at_its_widest() -> None:
     for second, clusters in enumerate(("a", "abc", "bc")):
         history.at(second, replace(SHOP, summary=clusters, clusters=tuple(clusters)), shop=failing(1.0))
     assert record(history) == [("abc", time_of(0), None)]
+
+
+def test_errors_that_have_ended_do_not_date_the_later_loss_of_their_region() -> None:
+    history = History()
+    empty = replace(cause(NORTH.key, "shop", code="dead-address"), summary="empty", clusters=("north-1",))
+    history.at(0, empty, shop=failing(1.0))
+    history.at(2)
+    history.at(27, API)
+    history.at(28, NORTH)
+    assert record(history) == [("empty", time_of(0), time_of(2)), (NORTH.summary, time_of(27), None)]

@@ -91,6 +91,13 @@ class Kubelets:
         self.recount_free()
         self._wake.set()
 
+    def skip_startup(self) -> None:
+        """Make the pods of all present workloads ready at once. Call it after `start`."""
+        now = asyncio.get_running_loop().time()
+        for key in sorted(self._dirty):
+            self._reconcile(*key, now=now)
+        self._mark_due_pods_ready(now + self.ready_s)
+
     def recount_free(self) -> None:
         """Compute the free resources of every node from scratch."""
         self._free = {}
