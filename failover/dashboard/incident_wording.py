@@ -10,7 +10,7 @@ from failover.model.text import join_abbreviated
 from failover.status.incident_rows import IncidentCauseRow
 
 HARM_HEADINGS = ("application", "failed in", "for", "requests at worst")
-ESTIMATES = "Times and shares are estimates from probes, checks, DNS records and any Prometheus rates."
+ESTIMATES = "Times and shares are estimates from probes, checks, DNS records and any Prometheus rates. A probe of several paths counts as one request."
 CHANGES_SHOWN = 6
 
 

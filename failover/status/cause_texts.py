@@ -13,6 +13,7 @@ from failover.status.of_applications import STOP_REVERTS, reverted_applications,
 from failover.status.of_cron_jobs import CRON_JOB_STRANDED
 from failover.status.of_databases import NO_WRITER
 from failover.status.of_outages import blocking_cordons
+from failover.status.service_texts import share_unit
 from failover.status.shortage_remedies import shed_note, shortage_remedy
 from failover.status.times import seconds_of
 
@@ -159,7 +160,7 @@ def _how_requests_fail(application: ApplicationRow, failure: FailureRow) -> str:
     if found is None or not found.get("error"):
         return failure["sentence"]
     percent = round(100 * (found["share"] or 0))
-    return f"{found['error']} for {percent} % of requests" if 0 < percent < 100 else found["error"]
+    return f"{found['error']} for {percent} % of {share_unit(found)}" if 0 < percent < 100 else found["error"]
 
 
 def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:

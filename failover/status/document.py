@@ -218,6 +218,8 @@ class PlaceFailure(TypedDict):
     outlier: bool
     error: NotRequired[str]
     """What failed checks get, such as `HTTP 503`."""
+    probe_paths: NotRequired[int]
+    """Present if `share` counts probes of several paths, each of which fails if any path does."""
 
 
 class PlaceRow(TypedDict):

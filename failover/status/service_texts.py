@@ -21,12 +21,17 @@ def is_failing(application: ApplicationRow) -> bool:
     return service_of(application) == ServiceState.FAILING
 
 
+def share_unit(failure: PlaceFailure) -> str:
+    """What the failure's share counts: `requests`, or `2-path probes`."""
+    return f"{paths}-path probes" if (paths := failure.get("probe_paths")) else "requests"
+
+
 def failure_text(failure: PlaceFailure) -> str:
     """For example `cause: server-error; 30 % of requests fail; since 2026-03-01 12:00:00 UTC; evidence: measured`."""
     share = failure["share"]
     parts = (
         f"cause: {failure['cause']}",
-        "" if share is None else f"{100 * share:.3g} % of requests fail",
+        "" if share is None else f"{100 * share:.3g} % of {share_unit(failure)} fail",
         f"since {failure['since'][:19].replace('T', ' ')} UTC",
         f"evidence: {failure['evidence']}",
         "worse than another cluster" if failure["outlier"] else "",

@@ -10,6 +10,7 @@ from failover.cli.render import Format
 from failover.cli.views.explain import explain
 from failover.controller.decisions.offered_commands import dry_run, request_of_command
 from failover.model.policy import DataProbe, Mode, Policy
+from failover.model.probe_options import ProbeOptions
 from failover.status.table import TABLE
 from failover.status.times import seconds_of
 from tests.cli.statuses import Row, at, blind, leave, lose_zone, run
@@ -240,3 +241,13 @@ def test_the_wide_status_announces_no_command_that_it_has_already_shown() -> Non
     (index,) = (number for number, one in enumerate(lines) if "slowly or with errors" in one)
     assert "failover drain" in "".join(lines[: index + 2])
     assert not lines[index].endswith(":") or "failover drain" in "".join(lines[index + 1 : index + 2])
+
+
+def test_a_probe_of_two_paths_is_not_called_a_request() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        fleet.paths.application_errors["shop", NORTH] = 0.4
+        await fleet.until(lambda: "server-error for" in text(current(fleet)), seconds=90, step=2.0)
+        assert "% of 2-path probes." in text(current(fleet))
+
+    made, probe = probed_policy(Mode.RECOMMEND), DataProbe(options=ProbeOptions(more_paths=("/checkout",)))
+    play(story, replace(made, applications=(replace(made.applications[0], data_probe=probe),)))

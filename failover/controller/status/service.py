@@ -63,14 +63,14 @@ class ServiceRows:
         for row in status["applications"]:
             health = values[name := ApplicationName(row["name"])]
             for place in row["clusters"]:
-                self._fill_place(place, health.places[ClusterName(place["cluster"])], now)
+                self._fill_place(name, place, health.places[ClusterName(place["cluster"])], now)
             row["service"], row["service_reason"] = health.state.value, health.sentence
             row["failures"] = [self._failure_row(one, health.places[one], now) for one in health.failing]
             row["fails_everywhere"], row["awaits_evidence"] = health.everywhere, health.awaits_evidence
             row["failing_since"] = self._starts[clocks[name].since].text(now) if name in clocks else None
             row["checks_passed"] = self._context.checks.passes_of(name)
 
-    def _fill_place(self, place: PlaceRow, value: ServiceHealth, now: Now) -> None:
+    def _fill_place(self, name: ApplicationName, place: PlaceRow, value: ServiceHealth, now: Now) -> None:
         place["check"] = CHECK_WORDS[value.check]
         place["service"] = value.state.value if value.expected else None
         place["service_reason"] = value.sentence
@@ -83,6 +83,10 @@ class ServiceRows:
                 "outlier": value.outlier,
                 "error": value.error,
             }
+            probe = self._context.policy.application(name).data_probe
+            probed = any(one.error and one.share == value.share for one in value.failures)
+            if probed and probe and probe.options and probe.options.more_paths:
+                place["failure"]["probe_paths"] = 1 + len(probe.options.more_paths)
 
     def _failure_row(self, cluster: ClusterName, value: ServiceHealth, now: Now) -> FailureRow:
         return FailureRow(
