@@ -251,3 +251,9 @@ def test_a_probe_of_two_paths_is_not_called_a_request() -> None:
 
     made, probe = probed_policy(Mode.RECOMMEND), DataProbe(options=ProbeOptions(more_paths=("/checkout",)))
     play(story, replace(made, applications=(replace(made.applications[0], data_probe=probe),)))
+
+
+def test_a_step_names_its_run_while_another_awaits_approval() -> None:
+    status = run(run(south_lost(), "awaiting-approval"), "running")
+    status["runs"][-1] |= {"id": "evacu-2", "waits_for": "changes zone lab-test"}
+    assert "Run evacu-2: changes zone lab-test." in text(status)

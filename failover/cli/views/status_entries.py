@@ -16,7 +16,7 @@ from failover.status.document import Status
 from failover.status.failback_readiness import ack_reasons
 from failover.status.kind import CausePart
 from failover.status.of_automation import reason_suffix
-from failover.status.outages import move_command
+from failover.status.outages import UNFINISHED_STATES, move_command
 from failover.status.scopes import Scopes
 from failover.status.suggested_commands import MOVE_COMMANDS, suggest_commands
 from failover.status.times import is_current, leader_text
@@ -223,8 +223,10 @@ def _offering(status: Status, entry: ScreenEntry, command: str, user: User | Non
 def _run_waits(status: Status, conditions: Sequence[Condition]) -> tuple[str, ...]:
     """The reasons why these conditions' runs wait. A run lists every application, of which the first stands for all."""
     subjects = {one.subject for one in conditions}
+    several = sum(run["state"] in UNFINISHED_STATES for run in status["runs"]) > 1
     return tuple(
-        _stopped(join_abbreviated(run["waits_for"].split("; "), 1))
+        (f"Run {run['id']}: " if several and run["waits_for"] else "")
+        + _stopped(join_abbreviated(run["waits_for"].split("; "), 1))
         for run in status["runs"]
         if run["state"] == "running" and run["id"] in subjects and is_current(status)
     )
