@@ -138,6 +138,7 @@ def test_a_command_that_may_have_started_advises_no_take_over(
     with a_controller(tmp_path, dies=True), pytest.raises(Stop, match="failover history") as stop:
         sending.command(Place(state=tmp_path, policies=tmp_path), api.START, api.Starting(kind="sync"))
     assert "--take-over" not in stop.value.sentence
+    assert stop.value.code == 1
 
 
 def test_a_defect_of_the_controller_is_not_taken_for_silence(tmp_path: Path) -> None:

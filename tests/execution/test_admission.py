@@ -458,3 +458,23 @@ def test_names_that_a_persons_evacuation_could_not_change_follow_whatever_the_mo
     assert reasons(names_only, replace(by_hand, automatic=True)) == {"mode"}
     assert reasons(names_only, replace(by_hand, regions=("south",))) == {"mode"}, "that was another loss"
     assert reasons(plan, by_hand) == {"mode"}, "more replicas are another decision"
+
+
+def test_an_abort_holds_automation_back_while_the_run_still_stops() -> None:
+    running = summary(1, "north", state=RunState.RUNNING, opened_at=WALL, closed_at=None)
+    assert "retry-later" not in refused(history=(running,))
+    assert "retry-later" in refused(history=(replace(running, aborted_by=PERSON),))
+
+
+@pytest.mark.parametrize(
+    ("cluster", "stays"), [(VerdictKind.HEALTHY, True), (VerdictKind.CONTROL_PLANE_DOWN, False)]
+)
+def test_a_dead_application_is_not_taken_for_overloaded_if_its_api_server_is_down(
+    cluster: VerdictKind, stays: bool
+) -> None:
+    judgement = judged(
+        verdict(NORTH, cluster), verdict(NORTH, VerdictKind.DATA_PLANE_DOWN, "shop"), SOUTH_LOST
+    )
+    plan = Seen().plan(RunKind.STEERING, NORTH, judgement=judgement, applications=(SHOP,))
+    found = left_out(plan, judgement=judgement, history=(summary(1, "south"),))
+    assert found == ({SHOP: "overloaded"} if stays else {})

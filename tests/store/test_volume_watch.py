@@ -1,5 +1,7 @@
 """A controller gives up a volume that stays unusable, and no other."""
 
+import subprocess
+import sys
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -30,3 +32,20 @@ def test_only_unbroken_failures_count(tmp_path: Path, monkeypatch: pytest.Monkey
     assert play(tmp_path, [*almost, True, *almost], monkeypatch, must_exist=True) == []
     assert play(tmp_path, [*almost, False], monkeypatch, must_exist=True) == ["no such file or directory"]
     assert play(tmp_path, [*almost, False], monkeypatch, must_exist=False) == []
+
+
+WATCHING_PROCESS = """
+import pathlib, sys, threading, types
+from failover.cli.controller_process import _exit_with_the_volume
+from failover.store import volume_watch
+volume_watch.EVERY_S = 0.0
+_exit_with_the_volume(pathlib.Path(sys.argv[1]), types.SimpleNamespace(installed=True))
+threading.Event().wait()
+"""
+
+
+def test_the_process_exits_when_it_gives_up(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", WATCHING_PROCESS, str(tmp_path / "gone")]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode == 1
+    assert "stays unusable (no such file or directory)" in done.stdout + done.stderr

@@ -30,3 +30,11 @@ def test_each_query_is_promql(promtool: str, tmp_path: Path) -> None:
         [promtool, "check", "rules", tmp_path / "rules.yaml"], capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_it_shows_both_shares_and_the_database_lag() -> None:
+    assert set(re.findall(r"failover_\w+", TEXT)) >= {
+        "failover_application_cluster_traffic_ratio",
+        "failover_application_cluster_failing_ratio",
+        "failover_database_safe_until_timestamp_seconds",
+    }
