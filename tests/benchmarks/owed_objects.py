@@ -56,6 +56,7 @@ async def _play(folder: Path) -> float:
     answer = await fleet.controller.command(
         {**PERSON, "kind": "deploy", "applications": [SITE], "verb": "start"}
     )
+    assert answer["run"], answer["expected_outcome"]
     await fleet.until(lambda: fleet.controller.context.runs[answer["run"]].state.final, seconds=PATIENCE_S)
     fleet.revive_cluster(AWAY)
     await fleet.until(lambda: len(_over(fleet, RunKind.DEPLOY)) == 2, seconds=PATIENCE_S)
@@ -76,7 +77,11 @@ def _over(fleet: FakeFleet, kind: RunKind) -> list[Run]:
 
 def _manifests(clusters: tuple[ClusterName, ...]) -> Manifests:
     settings = [manifest("ConfigMap", f"settings-{number}", {"data": {}}) for number in range(OBJECTS)]
-    spec = {"selector": {"matchLabels": {"app": "web"}}, "template": {"spec": {"containers": []}}}
+    template = {
+        "metadata": {"labels": {"app": "web"}},
+        "spec": {"containers": [{"name": "web", "image": "web:1"}]},
+    }
+    spec = {"selector": {"matchLabels": {"app": "web"}}, "template": template}
     web = replace(manifest("Deployment", "nginx", {"spec": spec}, version="apps/v1"), replicas=6)
     objects = (manifest("Namespace", "site", {}), *settings, web)
     return Manifests(application=SITE, objects=objects, clusters=clusters)

@@ -1,12 +1,19 @@
 """How often people are paged, how soon they are told, and what the live page costs."""
 
+import asyncio
+import json
 import tempfile
 import time
 from concurrent.futures import ProcessPoolExecutor
+from dataclasses import replace
 from datetime import datetime
+from multiprocessing import get_context
 from pathlib import Path
 from statistics import quantiles
+from typing import Any
 
+from failover.cli.memory_tuning import collect_garbage_rarely
+from failover.controller.clock import SystemClock
 from failover.dashboard.source import StoreSource
 from failover.lab.faults import switch
 from failover.lab.simulation.fault_schedule import ScheduledFault, schedule_of
@@ -15,9 +22,11 @@ from failover.lab.simulation.player import play
 from failover.lab.virtual import run_virtual
 from failover.model.policy import Mode
 from failover.model.timing import Timing
+from failover.model.traffic_history import TRAFFIC_KEY, TrafficHistory
 from failover.store.reader import open_reader
+from failover.store.writer import open_store
 from tests.benchmarks.figures import Figure
-from tests.dashboard.fleets import status_of, store_status
+from tests.dashboard.fleets import status_of, store_status, two_faults
 from tests.notifiers.standins import ROUTING_KEY, running_standins
 from tests.notifiers.test_lab import write_notifiers
 from tests.notifiers.test_sender import private
@@ -143,16 +152,25 @@ def _to_the_browser() -> float:
 
 
 def measure_rendering() -> list[Figure]:
-    """From the store to the HTML, during an incident."""
-    figures = []
+    """From the store to the HTML, during an incident. In a process of its own, with the memory settings of every command."""
+    with ProcessPoolExecutor(1, get_context("spawn"), initializer=collect_garbage_rarely) as pool:
+        return pool.submit(_render_pages).result()
+
+
+def _render_pages() -> list[Figure]:
+    figures, (_, history) = [], two_faults()
     for clusters, limit in ((5, 15), (1000, 150)):
         with tempfile.TemporaryDirectory(prefix="bench-") as folder:
-            store_status(Path(folder), status_of(clusters))
+            status = status_of(clusters)
+            store_status(Path(folder), status)
+            asyncio.run(_store_traffic(Path(folder), status, history))
             source, values = StoreSource(Path(folder)), []
             for _ in range(12):
                 began = time.process_time()
-                assert "Clients fail" in source.overview().html
+                html = source.overview().html
                 values.append(1000 * (time.process_time() - began))
+                assert "<title>OUTAGE" in html, "the page shows no incident"
+                assert 'class="lane"' in html, "the page has no traffic chart"
         figures.append(
             Figure(
                 benchmark="page",
@@ -163,3 +181,12 @@ def measure_rendering() -> list[Figure]:
             )
         )
     return figures
+
+
+async def _store_traffic(state: Path, status: dict[str, Any], recorded: TrafficHistory) -> None:
+    """Each cluster that the recorded history lacks gets the series of a healthy one."""
+    places = (("shop", one["name"]) for one in status["clusters"])
+    series = {place: recorded.series.get(place, recorded.series["shop", "south-1"]) for place in places}
+    store = await open_store(state, SystemClock())
+    await store.cas(TRAFFIC_KEY, 0, json.dumps(replace(recorded, series=series).to_document()))
+    await store.close()
