@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import resource
 import signal
 import tempfile
 import time
@@ -24,6 +23,7 @@ from failover.store.etcd.store import EtcdStore
 from failover.store.reader import open_reader
 from failover.store.sqlite import SQLiteStore
 from tests.benchmarks.figures import Figure
+from tests.benchmarks.peak_memory import peak_mib
 from tests.controller.test_region_loss_in_virtual_time import PERSON
 from tests.paging.stories import many_applications
 from tests.store.worlds import lead, said
@@ -59,7 +59,7 @@ def measure() -> list[Figure]:
             began = time.monotonic()
             # On one machine, a killed controller would be known to be dead, and succeeded without waiting for its lease.
             switch(shop.lab, "region", leader, on=True, options={"silent": True})
-            shop.until(lambda _: all(len(answers(shop.lab, name)) == 2 for name in ("shop", "ledger")))
+            shop.until(lambda _: all(len(answers(shop.lab, name) or ()) == 2 for name in ("shop", "ledger")))
             loss_s = time.monotonic() - began
         finally:
             shop.lab.stop()
@@ -175,11 +175,7 @@ def start_on(folder: Path) -> Any:
             asked = time.monotonic()
             await asyncio.sleep(0.01)
             stall_s = max(stall_s, time.monotonic() - asked)
-        found = (
-            time.monotonic() - began,
-            1000 * stall_s,
-            resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024,
-        )
+        found = (time.monotonic() - began, 1000 * stall_s, peak_mib())
         await controller.journal_reader.keep_checkpoint()
         await fleet.stop()
         return found

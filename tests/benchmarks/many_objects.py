@@ -26,6 +26,7 @@ from failover.model.timing import Timing
 from failover.model.verdict import VerdictKind
 from failover.store.sqlite import SQLiteStore
 from tests.benchmarks.figures import Figure
+from tests.benchmarks.peak_memory import peak_mib
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
 from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import SITE, manifest
@@ -77,7 +78,7 @@ async def _play(folder: Path) -> dict[str, float]:
     await fleet.controller.in_force.use_manifests(_manifests(fleet_policy))
     found = {"deploy": await _deploy(fleet)}
     await _calm(fleet)
-    found["memory"], found["highest"] = _resident_mib(), _highest_mib()
+    found["memory"], found["highest"] = _resident_mib(), peak_mib()
     began = time.monotonic()
     answer = await fleet.controller.command(
         {**PERSON, "kind": "deploy", "applications": [SITE], "verb": "plan"}
@@ -164,10 +165,6 @@ def _path(ref: ObjectRef) -> str:
 def _resident_mib() -> float:
     pages = int(Path("/proc/self/statm").read_text().split()[1])
     return pages * resource.getpagesize() / 2**20
-
-
-def _highest_mib() -> float:
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
 
 
 def _large() -> Policy:

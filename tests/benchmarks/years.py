@@ -1,12 +1,9 @@
 """Measures the store and its commands with the journal of a team that deploys 30 times a day."""
 
 import asyncio
-import os
 import re
-import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import closing
@@ -23,6 +20,7 @@ from failover.store.opening import connect, insert_lines, transaction
 from failover.store.sqlite import SQLiteStore
 from tests.benchmarks.etcd import start_on
 from tests.benchmarks.figures import Figure
+from tests.benchmarks.peak_memory import cost_of
 from tests.support.manifests import a_site
 
 ENTRIES_A_DAY = 30 * 144
@@ -65,13 +63,7 @@ def _apart(work: Callable[..., Any], *arguments: object) -> Any:
 
 def _command(state: str, *words: str) -> tuple[float, float]:
     """(seconds, MiB)"""
-    began = time.monotonic()
-    process = subprocess.Popen(
-        [sys.executable, "-m", "failover", *words, "--state", state], stdout=subprocess.DEVNULL
-    )
-    _, status, used = os.wait4(process.pid, 0)
-    assert status == 0, words
-    return time.monotonic() - began, used.ru_maxrss / 1024
+    return cost_of(sys.executable, "-m", "failover", *words, "--state", state)
 
 
 async def _one_deploy() -> list[StoredJournalLine]:

@@ -5,7 +5,6 @@ Times are CPU seconds of this one process, whose numbers are single-threaded: ot
 
 import gc
 import json
-import resource
 import sys
 import time
 from dataclasses import replace
@@ -15,6 +14,7 @@ from failover.planner.placement.engine.problem import EngineProblem
 from failover.planner.placement.engine.solution import ArraySolution
 from failover.planner.placement.engine.solve import Engine, solve
 from failover.planner.placement.engine.survivability import lose_domain, survivability
+from tests.benchmarks.peak_memory import peak_mib
 from tests.benchmarks.planner.fleet import BIG, domains_of, make_fleet
 
 
@@ -27,7 +27,7 @@ def main(load: float, all_domains: bool) -> dict[str, object]:
     rules = plan.rules()
     result: dict[str, object] = {
         "plan_s": time.process_time() - began,
-        "gib": resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 2**20,
+        "gib": peak_mib() / 1024,
         "unplaced_percent": 100 * sum(plan.unplaced.values()) / int(plan.prepared.replicas.sum()),
         "rows": len(rules),
     }
