@@ -1,9 +1,6 @@
 """Runs the benchmarks by name, or all of them."""
 
 import argparse
-import json
-import os
-import platform
 import sys
 from pathlib import Path
 
@@ -31,6 +28,7 @@ from tests.benchmarks import (
 )
 from tests.benchmarks.peers import command as peers
 from tests.benchmarks.planner import figures as planner
+from tests.benchmarks.running import run_all
 
 BENCHMARKS = {
     "memory": memory.measure,
@@ -72,7 +70,7 @@ BENCHMARKS = {
 
 
 def main(arguments: list[str]) -> int:
-    """Returns 1 when a figure is missed, 64 for a name that there is not."""
+    """Returns 1 when a figure is missed or a benchmark crashes, 64 for a name that there is not."""
     parser = argparse.ArgumentParser(prog="python -m tests.benchmarks", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"of {', '.join(BENCHMARKS)}")
     parser.add_argument("--json", type=Path, metavar="FILE", help="also write the figures to this file")
@@ -83,30 +81,7 @@ def main(arguments: list[str]) -> int:
     if unknown:
         render.print_message(f"there is no benchmark {unknown[0]!r}; there are {', '.join(BENCHMARKS)}")
         return 64
-    memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    machine = f"{os.cpu_count()} cores, {memory:.0f} GiB, Python {platform.python_version()}, {platform.system()} {platform.machine()}"
-    render.print_message(machine)
-    figures = []
-    for name in given.names or BENCHMARKS:
-        render.print_message(f"measuring {name} …")
-        figures += benchmarks[name]()
-    render.table(
-        ["BENCHMARK", "FIGURE", "MEDIAN", "MIN .. MAX", "LIMIT", ""], [figure.row() for figure in figures]
-    )
-    if given.json is not None:
-        rows = [
-            {
-                "benchmark": f.benchmark,
-                "what": f.what,
-                "median": f.median,
-                "values": f.values,
-                "limit": f.limit,
-                "ok": f.ok,
-            }
-            for f in figures
-        ]
-        given.json.write_text(json.dumps({"machine": machine, "figures": rows}, indent=1) + "\n")
-    return 0 if all(figure.ok for figure in figures) else 1
+    return run_all({name: benchmarks[name] for name in given.names or BENCHMARKS}, given.json)
 
 
 if __name__ == "__main__":

@@ -37,6 +37,7 @@ def measure() -> list[Figure]:
     here, there = multiprocessing.Pipe()
     servers = multiprocessing.Process(target=lambda: asyncio.run(_serve(there)), daemon=True)
     servers.start()
+    there.close()  # or a crash over there would leave `recv` waiting
     try:
         cpu, per_s = asyncio.run(_run_vantage(here))
     finally:

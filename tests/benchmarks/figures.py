@@ -34,3 +34,13 @@ class Figure:
             f"{sign} {self.limit:g} {self.unit}",
             "ok" if self.ok else "MISSED",
         ]
+
+    def plain(self) -> dict[str, object]:
+        return {
+            "benchmark": self.benchmark,
+            "what": self.what,
+            "median": float(self.median),
+            "values": [float(value) for value in self.values],
+            "limit": self.limit,
+            "ok": bool(self.ok),  # json refuses numpy's
+        }

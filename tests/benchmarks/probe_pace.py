@@ -36,6 +36,7 @@ def measure() -> list[Figure]:
         here, there = multiprocessing.Pipe()
         server = multiprocessing.Process(target=_serve, args=(there, folder), daemon=True)
         server.start()
+        there.close()  # or a crash over there would leave `recv` waiting
         port = here.recv()
         hole = socket.socket()
         hole.bind(("127.0.0.1", 0))
