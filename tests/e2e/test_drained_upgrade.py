@@ -1,8 +1,9 @@
-"""The last release drains a region, and this one is installed over it and fails the region back.
+"""The last release drains a region, and this one is installed over it and fails the region back. Then it is rolled back.
 
 It has a rig of its own. The file's name sorts early, so that this rig has ended before the shared fleet starts.
 """
 
+import re
 import time
 from collections.abc import Iterator
 
@@ -11,9 +12,9 @@ import pytest
 from tests.e2e import policies
 from tests.e2e.fleet import CONNECTION_DRAIN_S, Fleet
 from tests.e2e.machine import Machine
-from tests.e2e.rig.images import IMAGE, LAST_RELEASE_COMMIT
+from tests.e2e.rig.images import EARLIER_IMAGE, IMAGE, LAST_RELEASE_COMMIT
 from tests.e2e.rig.rig import REGIONS, running_rig
-from tests.e2e.test_an_old_installation import anchor, install_the_earlier_release
+from tests.e2e.test_an_old_installation import BACKUPS, anchor, install_the_earlier_release
 from tests.e2e.test_planned_moves import unnoticed
 from tests.install.installation import PATIENTLY, Installation
 
@@ -50,3 +51,18 @@ def test_no_request_fails_and_nobody_is_paged(fleet: Fleet) -> None:
         assert fleet.runs() == runs
         assert "1 anchor" in user.type(f"failover audit verify --anchor {head}")
         fleet.fail_back("west")
+
+
+def test_the_last_release_comes_back_from_the_backup_of_the_upgrade(fleet: Fleet) -> None:
+    user, began = Installation(fleet.rig), time.time()
+    (backup,) = (fleet.laptop.home / BACKUPS).iterdir()
+    with fleet.rig.earlier_release(LAST_RELEASE_COMMIT):
+        head = re.findall(r"head (\d+:\w+)", user.type(f"failover audit verify --state {backup}"))[0]
+        user.type(f"failover install --restore {backup} --image {EARLIER_IMAGE} {PATIENTLY} --yes")
+        pods = [user.get(name, "pod/failover-controller-0") for name in REGIONS]
+        assert {pod["spec"]["containers"][0]["image"] for pod in pods} == {EARLIER_IMAGE}
+        assert "1 anchor" in user.type(f"failover audit verify --anchor {head}")
+        user.type("failover resume")
+        fleet.wait_for("the end of the warm-up", lambda: not fleet.status()["warm_up"])
+        fleet.wait_until_served(time.time(), for_s=30)
+    assert fleet.traffic(began).failed == []
