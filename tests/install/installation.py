@@ -17,6 +17,22 @@ WEB = f"web.{ZONE}"
 """The DNS name of the application that `failover init --example web` writes."""
 PATIENTLY = "--timeout 900"
 """For an `install` that pulls the image. All nodes unpack it at once, on the cores of one machine."""
+WEB_INGRESS = f"""
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {{name: web, namespace: web}}
+spec:
+  rules:
+    - host: {WEB}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service:
+                name: nginx
+                port: {{number: 8080}}
+"""
 STALLED_REGISTRY = f"""table ip stalled {{
   chain in {{ type filter hook input priority 0; tcp dport {REGISTRY.partition(":")[2]} tcp flags psh drop; }}
 }}
@@ -58,10 +74,12 @@ class Installation:
             for file in sorted(region.folder.glob("log/pods/failover_*/*/*.log"))
         )
 
-    def init_and_join(self, options: str = "") -> None:
-        """The first two commands of docs/guides/installation.md."""
+    def init_and_join(self, options: str = "", *, ingress: bool = False) -> None:
+        """The first two commands of docs/guides/installation.md. `ingress`: the example application gets one."""
         contexts = " ".join(self.regions)
         self.type(f"failover init {contexts} --fleet prod {options}")
+        if ingress:
+            self.laptop.write("policies/web/ingress.yaml", WEB_INGRESS)
         self.type(f"failover join {contexts} --endpoint {INGRESS_SERVICE}")
 
     def status(self) -> Any:

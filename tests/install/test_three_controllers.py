@@ -49,7 +49,7 @@ spec: {limits: [{type: Container, default: {cpu: 100m, memory: 128Mi}}]}
 @pytest.fixture(scope="module")
 def fleet(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Installation]:
     with empty_clusters(tmp_path_factory.mktemp("three")) as found:
-        found.init_and_join("--example web")
+        found.init_and_join("--example web", ingress=True)
         for region in found.regions.values():
             region.kubectl(RESTRICTED)
         yield found
