@@ -22,7 +22,7 @@ def is_failing(application: ApplicationRow) -> bool:
 
 
 def share_unit(failure: PlaceFailure) -> str:
-    """What the failure's share counts: `requests`, or `2-path probes`."""
+    """The unit of the failing percentage, such as `requests` or `2-path probes`."""
     return f"{paths}-path probes" if (paths := failure.get("probe_paths")) else "requests"
 
 
