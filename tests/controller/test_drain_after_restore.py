@@ -2,10 +2,13 @@
 
 import pytest
 
+from failover.lab.virtual import run_virtual
 from failover.model.journal import RunState
 from failover.model.observation import Outcome
-from tests.controller.test_baseline_copies import offered, restore
+from failover.model.policy import Mode
+from tests.controller.test_baseline_copies import carry_out, offered, restore
 from tests.controller.test_loss_after_drain import NORTH, SOUTH, WEST, with_room_in_south
+from tests.paging.stories import many_applications
 from tests.support.database_fleet import DatabaseFleet, play
 
 DOMAIN = "cluster/west-1"
@@ -65,3 +68,22 @@ def test_the_zone_overrules_the_records_that_the_restored_journal_wrote_last() -
         assert "clients-fail" not in fleet.conditions()
 
     play(story, with_room_in_south(5))
+
+
+def test_a_repeated_drain_records_one_application_while_it_moves_another() -> None:
+    async def story() -> None:
+        fleet = await many_applications(2, Mode.AUTO)
+        refs = [one.workloads[0].ref for one in fleet.policy.applications]
+        backup = fleet.disk.copy()
+        await carry_out(fleet, kind="drain", domain=DOMAIN, applications=["app-0"])
+        await fleet.clock.sleep(10)
+        await restore(fleet, backup)
+        await fleet.clock.sleep(60)
+        for kind, replicas in (("drain", [0, 0]), ("failback", [1, 1])):
+            await carry_out(fleet, kind=kind, domain=DOMAIN)
+            await fleet.clock.sleep(90)
+            assert [fleet.clusters[WEST].workloads[ref].wanted for ref in refs] == replicas
+            assert not offered(fleet)
+        await fleet.stop()
+
+    run_virtual(story())
