@@ -141,6 +141,20 @@ def test_a_command_that_may_have_started_advises_no_take_over(
     assert stop.value.code == 1
 
 
+def test_a_command_that_a_dead_controller_received_is_repeated_with_a_warning(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    leader = {"holder": "a", "process": 1, "epoch": 1, "gone": True, "released": False}
+    monkeypatch.setattr(sending, "_leader_of", lambda _: leader)
+    monkeypatch.setattr("failover.cli.without_controller.run_standalone", lambda *_, **__: {})
+    place = Place(state=tmp_path, policies=tmp_path)
+    with a_controller(tmp_path, dies=True):
+        assert sending.command(place, api.START, api.Starting(kind="sync")) == {"alone": True}
+    assert "may already have begun" in capsys.readouterr().err
+    sending.command(place, api.START, api.Starting(kind="sync"))
+    assert "may already have begun" not in capsys.readouterr().err
+
+
 def test_a_defect_of_the_controller_is_not_taken_for_silence(tmp_path: Path) -> None:
     with (
         a_controller(tmp_path),

@@ -193,6 +193,8 @@ def command(
         if _NOT_ANSWERING.get(place.state) != why:
             print_message(why)
         _NOT_ANSWERING[place.state] = why
+        if sent and not read_only:
+            print_message("the controller may already have begun this command; check `failover history`")
         from failover.cli.without_controller import run_standalone
         from failover.controller.state.caller import Caller
 
