@@ -105,7 +105,7 @@ LABS = (
     "lab/test_launcher.py",
     "lab/test_policies_followed.py",
     "lab/test_scenarios.py",
-    *(f"{_SCENARIO}[{name}]" for name in ("controller-killed", "failback")),
+    *(f"{_SCENARIO}[{name}]" for name in ("controller-killed", "failback", "stale-writer")),
     "lab/test_stale_writer.py",
     "lab/test_steered_lab.py",
     "lab/test_trouble.py",

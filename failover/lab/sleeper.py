@@ -20,6 +20,7 @@ from concurrent.futures import Executor
 from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 from failover.model.permit import Permit
 from failover.model.ports import DNSZone
@@ -103,7 +104,14 @@ class PauseBeforeChange:
             # The controller may stop waiting when it notices that it lost the lease. The outcome is written anyway.
             await asyncio.shield(task)
 
-        zone.change = changing  # type: ignore[method-assign, assignment]
+        turn = asyncio.Lock()
+
+        async def changing_alone(permit: Permit, wanted: ZoneChange) -> None:
+            """Changes at the same time would share a message, whose other permits would be checked after the pause."""
+            async with turn:
+                await changing(permit, wanted)
+
+        zone.change = changing if threaded else changing_alone  # type: ignore[method-assign, assignment]
 
     def _write_outcome(self, name: str, done: "asyncio.Task[None]", *, was_paused: bool) -> None:
         """Write the outcome of a change that was paused to the file."""
@@ -162,9 +170,9 @@ def main() -> None:
             sleep.watch(zone)
         return opened
 
-    adapters.open_ports = open_ports
     sys.argv = ["failover", *arguments]
-    runpy.run_module("failover", run_name="__main__")
+    with patch("failover.cli.controller_process.open_ports", open_ports):
+        runpy.run_module("failover", run_name="__main__")
 
 
 if __name__ == "__main__":
