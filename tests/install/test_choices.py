@@ -180,6 +180,7 @@ def test_a_loss_holds_restarts_back_until_it_is_answered() -> None:
         "domain": "region/east",
         "applications": ["web"],
         "opened_at": "",
+        "closed_at": None,
     }
     assert rules(published=True, runs=[]) == ["outage"]
     assert rules(published=True, runs=[run | {"state": "running"}]) == ["outage", "open-run"]
