@@ -102,6 +102,15 @@ def test_an_object_that_is_not_applied_is_missing(standing: ObjectSyncStatus, co
     assert not is_refused_everywhere(beside, beside.applications[0])
 
 
+def test_a_cluster_that_awaits_a_promotion_is_a_warning() -> None:
+    waiting, other = (row(name, ObjectSyncStatus.DIFFERS) for name in ("west", "north"))
+    plan = about_objects(CHANGED, waiting, awaits_promotion=("west",))
+    outcome = outcome_of(plan, carried_out(plan))
+    assert outcome.state is DONE
+    assert ["pending in west until" in one.sentence for one in outcome.warnings] == [True]
+    assert outcome_of(about_objects(CHANGED, waiting, other, awaits_promotion=("west",))).state is PARTIAL
+
+
 @pytest.mark.parametrize(
     ("left", "is_different"),
     [

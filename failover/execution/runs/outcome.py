@@ -147,7 +147,7 @@ def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> R
             (missing if strict or not _reaches_a_cluster(plan, part) else warnings).extend(
                 _pending_shortfalls(plan, part)
             )
-            warnings += _kept_object_warnings(plan, part)
+            warnings += (*_promotion_warnings(part), *_kept_object_warnings(plan, part))
     state = _state(plan, run, complete=not missing)
     if run is not None and state is RunState.ABORTED:
         missing.insert(0, Shortfall(application="", code="aborted", sentence=run.sentence))
@@ -283,7 +283,7 @@ def _move_shortfalls(part: ApplicationPlan) -> Iterator[Shortfall]:
 
 def _deploy_shortfalls(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall]:
     """The objects that hold a version back, or else the reasons that the plan gives; then the replicas."""
-    rows = _unapplied_objects(plan, part)
+    rows = [row for row in _unapplied_objects(plan, part) if row.cluster not in part.awaits_promotion]
     causes = [row for row in rows if row.standing in BLOCKING_STATES and row.standing not in plan.overrides]
     explained = bool(causes or part.held_back)
     for row, clusters in _by_object(causes if explained else rows):
@@ -345,6 +345,15 @@ def _pending_shortfalls(plan: Plan, part: ApplicationPlan) -> Iterator[Shortfall
         )
         sentence += f": {why}" if why else f", which {verb}"
         yield _shortfall(part.application, PENDING_CODE, sentence)
+
+
+def _promotion_warnings(part: ApplicationPlan) -> Iterator[Shortfall]:
+    if part.awaits_promotion:
+        sentence = (
+            f"version {part.release} of application {part.application} is pending in "
+            f"{join_abbreviated(part.awaits_promotion)} until the other clusters have promoted it"
+        )
+        yield _shortfall(part.application, "unpromoted", sentence)
 
 
 def _reaches_a_cluster(plan: Plan, part: ApplicationPlan) -> bool:
