@@ -18,7 +18,17 @@ from failover.model.records import CAPABILITIES, RecordChange, RecordSet
 from tests.benchmarks.dns_elsewhere import elsewhere
 from tests.benchmarks.dns_places import PLACES, place
 from tests.benchmarks.figures import Figure
-from tests.dnszones.worlds import APEX, SHOP, FakeWorld, Writer, ask_on, create, record, until_effective
+from tests.dnszones.worlds import (
+    APEX,
+    SHOP,
+    FakeWorld,
+    Writer,
+    ask_on,
+    create,
+    record,
+    send_change,
+    until_effective,
+)
 
 WRITERS, ROUNDS = 12, 100
 NAMES, FLIPS = 1_000, 900
@@ -251,8 +261,7 @@ async def _under_load(name: str) -> tuple[int, int]:
         for turn in range(FLIPS):
             before, after = sides[turn % 2], sides[1 - turn % 2]
             change = who.change(f"plan-{turn}", (before, after), fence_before=fence)
-            await zone.change(who.permit(600), change)
-            fence = change.fence_after
+            fence = await send_change(zone, who, change)
         done.set()
         await asyncio.gather(*loads)
     return counts[0], counts[1]

@@ -405,7 +405,11 @@ class Writer:
 async def create(zone: DNSZone, *record_sets: RecordSet, writer: Writer | None = None) -> FenceRecord:
     """Create record sets by a first change of `shop`; returns the fence that it left."""
     who = writer or Writer()
-    change = who.change("plan-0", *((None, item) for item in record_sets))
+    return await send_change(zone, who, who.change("plan-0", *((None, item) for item in record_sets)))
+
+
+async def send_change(zone: DNSZone, who: Writer, change: ZoneChange) -> FenceRecord:
+    """Send a change, and once more if its outcome is unknown; returns the fence that it left."""
     try:
         await zone.change(who.permit(), change)
     except OutcomeUnknown:
