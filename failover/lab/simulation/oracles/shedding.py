@@ -67,6 +67,7 @@ class ShedsForTheEarlier(Oracle):
         if any(process.alive and process.cut_off for process in self.world.processes):
             self.troubled |= everything  # such a controller reads no state
         self.troubled |= everything & {str(key[-1]) for key in self.world.paths.on()}
+        self.troubled |= set(filter(self.world.is_gray, everything))
         self.troubled |= {
             str(entry.name)
             for entry in self.world.policy.fleet.clusters
