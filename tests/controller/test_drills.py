@@ -243,6 +243,27 @@ def test_it_pages_while_its_extra_replicas_stay() -> None:
     play(story, drilled(shop={"floor": 50}))
 
 
+def test_the_replicas_for_a_delisted_cluster_are_no_leftovers() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await fleet.clock.sleep(30)
+        await fleet.crash()
+        (shop,) = fleet.policy.applications
+        names = tuple(replace(one, clusters=(NORTH, SOUTH)) for one in shop.dns)
+        fleet.policy = replace(fleet.policy, applications=(replace(shop, dns=names),))
+        fleet.boot()
+        await fleet.clock.sleep(90)
+        await fleet.carry_out("sync", "", applications=["shop"])
+        await fleet.clock.sleep(30)
+        assert (fleet.wanted(), fleet.published()) == ([3, 3, 2], [NORTH, SOUTH])
+        await held_away(fleet)
+        outcome, sentence = await end(fleet)
+        assert outcome is DrillOutcome.PASSED, sentence
+        assert (fleet.wanted(), fleet.published()) == ([3, 3, 2], [NORTH, SOUTH])
+        assert not fleet.pages()
+
+    play(story, drilled())
+
+
 def test_it_does_not_pass_while_its_region_stays_out_of_the_name() -> None:
     async def story(fleet: DatabaseFleet) -> None:
         await held_away(fleet)

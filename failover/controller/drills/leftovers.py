@@ -7,12 +7,17 @@ address of `east` is still missing from DNS. The drill then starts a `sync` run 
 from collections.abc import Iterator
 
 from failover.controller.state.context import Context
-from failover.model.ids import ApplicationName
+from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.journal import Run
 from failover.model.plan import RunKind
+from failover.model.plan_request import PlanRequest
+from failover.model.policy import WorkloadRef
 from failover.model.steps import ChangeRecordsStep
 from failover.model.text import counted, join_abbreviated
+from failover.planner.clients.delisted import takeover_replicas
+from failover.planner.fleet_view import view_fleet
 from failover.planner.target.cluster_replicas import spare_replicas
+from failover.planner.together.groups import published_in
 
 Leftover = tuple[ApplicationName, str]
 """An application's name, and a sentence that says what has not been restored."""
@@ -48,12 +53,28 @@ def _extra_replicas(context: Context, drain: Run) -> Iterator[Leftover]:
     before = {(step.cluster, step.workload): step.before for step in scales}
     applications = [one for one in context.policy.applications if one.name in drain.applications]
     spares = spare_replicas(context.history.moves, applications, context.observed.inventories, context.now())
-    for (cluster, workload), spare in spares.items():
-        if spare.after > before.get((cluster, workload), spare.after):
+    added = {place: one for place, one in spares.items() if one.after > before.get(place, one.after)}
+    needed = _needed_for_delisted(context, drain) if added else {}
+    for (cluster, workload), spare in added.items():
+        if spare.after > needed.get((cluster, workload), 0):
             yield (
                 spare.application,
                 f"{cluster} still has {counted(spare.replicas, 'extra replica')} of {workload}",
             )
+
+
+def _needed_for_delisted(context: Context, drain: Run) -> dict[tuple[ClusterName, WorkloadRef], int]:
+    """The counts that a `sync` keeps for the clients of clusters that the policy has taken out of DNS."""
+    domain = Domain(kind=DomainKind.FLEET, name=context.policy.fleet.name)
+    request = PlanRequest(run_kind=RunKind.SYNC, domain=domain, sources=(), by_person=True)
+    fleet = view_fleet(context.snapshot(), context.policy, request)
+    return {
+        (cluster, workload.ref): count
+        for one in fleet.policy.applications
+        if one.name in drain.applications
+        for workload in one.workloads
+        for cluster, count in takeover_replicas(fleet, one, workload, published_in(fleet, one)).items()
+    }
 
 
 def _missing_dns_values(context: Context, drain: Run) -> Iterator[Leftover]:
