@@ -89,10 +89,14 @@ def _first_usual(fleet: FleetView, target: Target, shares: Shares, serving: Read
         for name in placed
     ):
         return {}
-    return {
-        **{name: baseline[name] for name in placed if baseline[name] and not fleet.credited(name)},
-        **serving,
-    }
+    lost = (name for name in placed if not fleet.credited(name) or _is_emptied(fleet, target, name))
+    return {**{name: baseline[name] for name in lost if baseline[name]}, **serving}
+
+
+def _is_emptied(fleet: FleetView, target: Target, cluster: ClusterName) -> bool:
+    """Whether the cluster asks for no replica, for example because the workload was deleted. Its clients still count."""
+    state = fleet.state(cluster, target.ref)
+    return state is not None and not state.wanted
 
 
 def _scaled_everywhere(usual: Ready, serving: Ready) -> bool:
