@@ -243,7 +243,8 @@ def test_it_pages_while_its_extra_replicas_stay() -> None:
     play(story, drilled(shop={"floor": 50}))
 
 
-def test_the_replicas_for_a_delisted_cluster_are_no_leftovers() -> None:
+@pytest.mark.parametrize("domain", ["region/north", "region/west"])
+def test_the_replicas_for_a_delisted_cluster_are_no_leftovers(domain: str) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         await fleet.clock.sleep(30)
         await fleet.crash()
@@ -261,7 +262,7 @@ def test_the_replicas_for_a_delisted_cluster_are_no_leftovers() -> None:
         assert (fleet.wanted(), fleet.published()) == ([3, 3, 2], [NORTH, SOUTH])
         assert not fleet.pages()
 
-    play(story, drilled())
+    play(story, drilled(domains=(domain,)))
 
 
 def test_it_does_not_pass_while_its_region_stays_out_of_the_name() -> None:
