@@ -146,6 +146,27 @@ def test_an_incident_creates_the_last_promoted_version(
     run_virtual(story())
 
 
+def test_a_paused_rollout_is_not_called_complete(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def status(item: dict[str, Any], counts: dict[str, int]) -> dict[str, Any]:
+        return {
+            "observedGeneration": str(item["metadata"]["generation"]),
+            "phase": "Paused",
+            "controllerPause": True,
+            "pauseConditions": [{"reason": "CanaryPauseStep"}],
+        }
+
+    monkeypatch.setattr("failover.lab.kubeapi.kubelets.rollout_status", status)
+
+    async def story() -> None:
+        async with served(tmp_path, rollout(replicas=6, template=template())) as web:
+            await web.run()
+            journal = str(await web.controller.ports.store.entries())
+            assert "did not wait for: Rollout" in journal
+            assert "the rollout is complete" not in journal
+
+    run_virtual(story())
+
+
 @pytest.mark.parametrize("then", ["promoted", "lost", "rolled back"])
 def test_a_standby_gets_a_version_only_once_it_is_promoted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, then: str

@@ -244,6 +244,8 @@ def _completion_note(step: WaitReadyStep, seen: SeenReadiness, proofs: Proofs) -
     proven = (
         f", but the version is {unverified}" if unverified else ", and the check passes" if proofs else ""
     )
-    return f"the rollout is complete in {where}{proven}" + (
-        f"; did not wait for: {join_abbreviated(waiting, 2)}" if waiting else ""
-    )
+    if waiting:
+        return (
+            f"the manifests are applied in {where}{proven}; did not wait for: {join_abbreviated(waiting, 2)}"
+        )
+    return f"the rollout is complete in {where}{proven}"
