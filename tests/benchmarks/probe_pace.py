@@ -42,12 +42,13 @@ def measure() -> list[Figure]:
         hole.bind(("127.0.0.1", 0))
         hole.listen(4096)  # accepts in the kernel, and nobody ever answers
         try:
-            lag, cpu = asyncio.run(_probe(certificates, port, hole.getsockname()[1]))
+            failed, lag, cpu = asyncio.run(_probe(certificates, port, hole.getsockname()[1]))
         finally:
             server.terminate()
             server.join()
             hole.close()
     return [
+        Figure(benchmark="probe pace", what="healthy probes that failed", unit="", limit=0, values=(failed,)),
         Figure(benchmark="probe pace", what="healthy probes late, p99", unit="ms", limit=250, values=(lag,)),
         Figure(benchmark="probe pace", what="CPU of one core", unit="%", limit=60, values=(cpu,)),
     ]
@@ -86,8 +87,8 @@ def _definitions(certificates: LabCertificates, port: int, hole: int) -> list[Pr
     ]
 
 
-async def _probe(certificates: LabCertificates, port: int, hole: int) -> tuple[float, float]:
-    """(p99 lag in ms, percent of a core). Lag: how much later than its schedule a healthy probe started."""
+async def _probe(certificates: LabCertificates, port: int, hole: int) -> tuple[int, float, float]:
+    """(failed healthy probes, p99 lag in ms, percent of a core). Lag: how much later than its schedule a healthy probe started."""
     use_small_read_buffers()  # as a vantage does
     prober = ProberSet(allow_cidrs=("127.0.0.0/8",))
     ended: dict[tuple[str, str], list[float]] = {}
@@ -117,13 +118,14 @@ async def _probe(certificates: LabCertificates, port: int, hole: int) -> tuple[f
     after, seconds = resource.getrusage(resource.RUSAGE_SELF), time.monotonic() - began
     runner.stop()
     await prober.close()
-    assert not failed, f"{len(failed)} healthy probes failed: {failed[:3]}"
+    for example in failed[:3]:
+        print(example)
     lags = sorted(
         late for (cluster, _), times in ended.items() if int(cluster[1:]) % 3 for late in _lateness(times)
     )
     assert len(lags) > PAIRS, "too few probes to speak of"
     used = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
-    return 1000 * lags[int(len(lags) * 0.99)], 100 * used / seconds
+    return len(failed), 1000 * lags[int(len(lags) * 0.99)], 100 * used / seconds
 
 
 def _lateness(times: list[float]) -> list[float]:
