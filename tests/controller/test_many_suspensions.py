@@ -1,26 +1,76 @@
 """The suspension of many names gets the CPU first, but only for seconds."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
-from failover.controller.automation import loop
+from failover.controller.automation import loop, suspension_priority
+from failover.controller.pace import Pace
 from failover.controller.runs.record_steps import RecordSteps
 from failover.lab.virtual import run_virtual
-from tests.support.adaptive_fleet import an_adaptive_fleet
+from failover.model.guard_settings import AddReplicas
+from failover.model.plan import RunKind
+from failover.model.policy import OnShortage
+from tests.support.adaptive_fleet import SOUTH, WEST, AdaptiveFleet, adaptive, an_adaptive_fleet
+from tests.support.policies import WEB, policy
+
+HOLD = {"floor": 100, "on_shortage": OnShortage.HOLD}
 
 
-def test_a_stuck_suspension_delays_other_decisions_only_briefly(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(loop, "MANY_NAMES", 1)
+@pytest.fixture(autouse=True)
+def many_names_at_the_real_pace(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tests.support.fake_fleet.virtual_pace", lambda _: Pace(meters_its_loop=False))
+    monkeypatch.setattr(suspension_priority, "MANY_NAMES", 1)
 
+
+@pytest.mark.parametrize(
+    ("slowdown", "stuck_in", "wait_s"),
+    [(1, "round", 5), (4, "round", 20), (4, "_verify", 5)],
+    ids=["slow provider", "short of CPU", "short of CPU, and all is sent"],
+)
+def test_a_stuck_suspension_delays_other_decisions_only_briefly(
+    monkeypatch: pytest.MonkeyPatch, slowdown: int, stuck_in: str, wait_s: float
+) -> None:
     async def story() -> None:
         fleet, searches = await an_adaptive_fleet(), []
+        pace = fleet.controller.pace
+        fleet.controller.pace = replace(pace, tick_s=pace.tick_s * slowdown)
+        await fleet.clock.sleep(5)
         await fleet.fail()
-        monkeypatch.setattr(RecordSteps, "round", lambda *_: asyncio.sleep(60))
+        monkeypatch.setattr(RecordSteps, stuck_in, lambda *_: asyncio.sleep(60))
         assert await fleet.order(0, wait=False) == "running"
         monkeypatch.setattr(loop.OutageFinder, "find", lambda _, judgement: searches.append(judgement) or [])
-        await fleet.clock.sleep(loop.MANY_NAMES_FIRST_S - 1)
+        await fleet.clock.sleep(wait_s - 1)
         assert not searches
+        assert fleet.controller.decider.dns_comes_first == (wait_s == 5), "the status waits only for 5 s"
         await fleet.until(lambda: bool(searches), seconds=3)
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("needs_replicas", [False, True])
+def test_pre_scaling_follows_the_suspension_unless_that_needs_its_replicas(
+    monkeypatch: pytest.MonkeyPatch, needs_replicas: bool
+) -> None:
+    monkeypatch.delattr(AdaptiveFleet, "boot")  # so that automation gives the orders
+    made = replace(policy(), guards=replace(policy().guards, add_replicas=AddReplicas.ON_SUSPICION))
+
+    async def story() -> None:
+        fleet = await an_adaptive_fleet(adaptive(made, **(HOLD if needs_replicas else {})))
+        fleet.kill_cluster("north-1")
+        await fleet.until(
+            lambda: bool(fleet.controller.decider._suspender.dead_endpoints), seconds=60, step=0.05
+        )
+        found_at = fleet.context.now().wall
+        await fleet.clock.sleep(60)
+        first = {run.plan.run_kind: run for run in reversed(fleet.context.runs.values())}
+        scaled_at = first[RunKind.PREPARATION].opened_at
+        if needs_replicas:
+            assert (scaled_at - found_at).total_seconds() < 1
+        else:
+            assert scaled_at > first[RunKind.ADDRESS_SUSPENSION].closed_at
+        assert fleet.held.answered == (SOUTH, WEST)
+        assert [fleet.context.observed.ready_at(name, WEB) for name in ("south-1", "west-1")] == [9, 9]
 
     run_virtual(story())

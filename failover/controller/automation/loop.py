@@ -23,6 +23,7 @@ from failover.controller.automation.pending_objects import PendingObjects
 from failover.controller.automation.prescaling import ApplicationPreScaling, PreScalingCleanup, PreScalingJob
 from failover.controller.automation.standby import standby_moves
 from failover.controller.automation.suspending import AddressSuspender
+from failover.controller.automation.suspension_priority import SuspensionPriority
 from failover.controller.automation.unfinished_addresses import UnfinishedAddresses
 from failover.controller.decisions.addresses import older_controller_refusals
 from failover.controller.decisions.open_run import open_on_verdicts, outage_times
@@ -55,8 +56,6 @@ from failover.planner import widen
 
 DNS_FIRST_S = 1.0
 """The longest time after a confirmed outage for which status updates and paging wait, so that DNS changes go first."""
-MANY_NAMES, MANY_NAMES_FIRST_S = 20, 5.0
-"""Suspending this many names takes the whole CPU. The status and other decisions then wait, for at most this long."""
 REPLAN_DELAY_FACTOR, REPLAN_DELAY_MAX_S = 20.0, 5.0
 """While a run handles an outage, replanning waits this multiple of the last planning time, because planning stalls the run."""
 
@@ -83,6 +82,7 @@ class AutomationLoop:
         self._returns, self._return_runner = EarlyReturn(context), JobRunner(context, on_opened)
         self._pending_objects = PendingObjects(context)
         self._suspender, self._address_runner = AddressSuspender(context, on_opened), JobRunner(context)
+        self._priority = SuspensionPriority(context, pace.tick_s)
         self._unfinished_addresses = UnfinishedAddresses(context, on_opened)
         self._old_writers, self._fence_runner = DeposedWriters(context), JobRunner(context, on_opened)
         self._schedules, self._schedule_runner = DuplicateCronJobs(context), JobRunner(context, on_opened)
@@ -94,7 +94,8 @@ class AutomationLoop:
         self._schedule_runner.consider(self._schedules)
         if not self._address_runner.busy:
             self._address_runner.start(self._suspender.due())
-        if self._names_being_suspended() >= MANY_NAMES:
+        self._priority.note_tick(self._suspender.dead_endpoints)
+        if self._priority.delays_decisions:
             return
         self._return_runner.consider(self._returns)
         self._preparation_end.note_verdicts(context.judgement)
@@ -139,7 +140,7 @@ class AutomationLoop:
     @property
     def dns_comes_first(self) -> bool:
         """Whether an outage was confirmed or a suspension began a moment ago, and DNS is changing. Building the status would delay that."""
-        if self._names_being_suspended():
+        if self._priority.delays_status:
             return True
         if self.context.now().mono >= self._dns_first_until:
             return False
@@ -149,13 +150,6 @@ class AutomationLoop:
             if run.plan.run_kind.answers_loss and run.state is RunState.RUNNING
             for step in run.plan.steps
         )
-
-    def _names_being_suspended(self) -> int:
-        """Counts those of young runs only, so that a slow provider delays nothing else for long."""
-        runs = [run for run in self.context.open_runs() if run.plan.run_kind is RunKind.ADDRESS_SUSPENSION]
-        young_s = MANY_NAMES_FIRST_S if sum(len(run.steps) for run in runs) >= MANY_NAMES else DNS_FIRST_S
-        now = self.context.now().wall
-        return sum(len(run.steps) for run in runs if 0 <= (now - run.opened_at).total_seconds() < young_s)
 
     async def stop(self) -> None:
         for runner in (

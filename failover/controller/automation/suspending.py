@@ -36,6 +36,11 @@ class AddressSuspender:
         self._starts: dict[ApplicationName, ShiftStarts] = {}
         self._adaptive: tuple[Policy | None, dict[ApplicationName, Application]] = (None, {})
 
+    @property
+    def dead_endpoints(self) -> int:
+        """The number of places in which the latest look found an adaptive application dead."""
+        return sum(dead for _, _, dead in self._findings)
+
     def due(self) -> list[DueWork]:
         context, now = self._context, self._context.now().mono
         if now < self._next_look:

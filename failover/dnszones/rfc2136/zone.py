@@ -407,6 +407,7 @@ class RFC2136Zone(ZoneAdapter):
             except Unavailable as error:
                 raise PermitExpired(str(error), target=self.name) from None
 
+        require_valid()  # also before signing, which is slow for 100 updates
         for attempt in (1, 2):
             try:
                 connection = await self._connect()
