@@ -1,5 +1,6 @@
 """Records around a managed name: what a failover takes along, and what `validate --live` names."""
 
+import asyncio
 import re
 from dataclasses import replace
 
@@ -90,6 +91,19 @@ def test_hints_follow_the_addresses_of_their_own_name_only() -> None:
         assert with_addresses(other, after) == other
     ramp = replace(after, weights=(100, 7))
     assert with_addresses(f"1 . ipv4hint={EAST}", ramp) == f"1 . ipv4hint={after.values[0]}"
+
+
+@pytest.mark.parametrize("world", ["lab", "bind"], indirect=True)
+async def test_a_change_is_sent_although_the_hints_wait_behind_other_questions(world: World) -> None:
+    zone, who = world.open(), Writer()
+    before, after = record("shop", EAST, WEST), record("shop", WEST)
+    fence = await create(zone, before)
+    zone._connection._slots = slots = asyncio.Semaphore(0)
+    move = who.change("plan-2", (before, after), fence_before=fence)
+    changing = asyncio.ensure_future(zone.change(who.permit(4), move))
+    await until_effective(world.open(), after)
+    slots.release()
+    await changing
 
 
 @WIRED

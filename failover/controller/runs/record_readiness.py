@@ -5,7 +5,7 @@ from collections import defaultdict
 from math import inf
 
 from failover.controller.runs.client_needs import with_needs
-from failover.controller.runs.ready_replicas import SHARED_S, ReadinessReader
+from failover.controller.runs.ready_replicas import SHARED_S, VALID_S, ReadinessReader
 from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import ReadinessSnapshot, ReadyReplicas
 from failover.model.ids import ApplicationName, ClusterName, RunId
@@ -16,6 +16,7 @@ from failover.model.values import replace
 
 DEAD_WAIT_S, OTHER_WAIT_S = 1.0, 5.0
 """How long an API server may take. Clients of a dead address then go by the last inventory."""
+SHARED_S_PER_APPLICATION = 0.05
 
 
 class AddressReadiness:
@@ -33,7 +34,7 @@ class AddressReadiness:
             self._read.pop(ended, None)
         async with self._locks.setdefault(run.id, asyncio.Lock()):
             at, ready = self._read.get(run.id, (-inf, {}))
-            if asked - at >= SHARED_S:
+            if asked - at >= _shared_s(run):
                 ready = await self._read_gaining(run)
                 self._read[run.id] = context.now().mono, ready
         reading = with_needs(context, application, ReadinessSnapshot({}))
@@ -72,3 +73,11 @@ class AddressReadiness:
             and cluster not in context.observed.identity_mismatches
             and not lost
         )
+
+
+def _shared_s(run: Run) -> float:
+    """Many dead addresses share a read for longer. Repeating it delays further steps, which would then repeat it again."""
+    changes = run.plan.addresses.values()
+    if any(one.order.reason is not AddressReason.DEAD for some in changes for one in some):
+        return SHARED_S
+    return min(VALID_S, max(SHARED_S, SHARED_S_PER_APPLICATION * len(changes)))

@@ -339,16 +339,16 @@ class RFC2136Zone(ZoneAdapter):
         The hints are left out if the message would be too large, or if the TSIG key may not change HTTPS records: hints must
         not hold up a failover.
         """
-        if hints := moved_hints(change, await self._read_bindings(change)):
+        if hints := moved_hints(change, await self._read_bindings(permit, change)):
             with contextlib.suppress(Rejected):
                 rcode = await self._send_update(permit, change, hints)
                 if rcode != dns.rcode.REFUSED:
                     return rcode
         return await self._send_update(permit, change)
 
-    async def _read_bindings(self, change: ZoneChange) -> list[dns.rrset.RRset]:
-        """Reads the HTTPS records of the names whose addresses change. Returns none if the read fails, so that the failover goes
-        on.
+    async def _read_bindings(self, permit: Permit, change: ZoneChange) -> list[dns.rrset.RRset]:
+        """Reads the HTTPS records of the names whose addresses change. Returns none if the read fails or takes half of the
+        permit's time, so that the failover goes on.
         """
         names = dict.fromkeys(
             absolute_name(item.after.name)
@@ -356,8 +356,9 @@ class RFC2136Zone(ZoneAdapter):
             if item.before is not None and item.after.record_type in HINTS
         )
         try:
-            found = await self._ask_all([(name, dns.rdatatype.HTTPS) for name in names])
-        except TargetError:
+            async with asyncio.timeout((permit.expires_mono - self._mono()) / 2):
+                found = await self._ask_all([(name, dns.rdatatype.HTTPS) for name in names])
+        except (TargetError, TimeoutError):
             return []
         return [item.rrset for item in found if item.rrset is not None]
 

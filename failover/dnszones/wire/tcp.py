@@ -87,10 +87,12 @@ class DnsConnection:
     ) -> dns.message.Message:
         """Send one message and return its answer.
 
-        `before_send` is called right before the bytes are written, and may raise to stop them (I22). Raises NotSent,
-        NoDnsAnswer, BadDnsAnswer, dns.tsig.PeerError (the server refused our signature), dns.exception.TooBig.
+        `before_send` is called right before the bytes are written, and may raise to stop them (I22). Such a message goes
+        ahead of waiting questions, or its permit could expire behind them.
+
+        Raises NotSent, NoDnsAnswer, BadDnsAnswer, dns.tsig.PeerError (the server refused our signature), dns.exception.TooBig.
         """
-        async with self._slots:
+        async with contextlib.nullcontext() if before_send else self._slots:
             while message.id in self._waiting:
                 message.id = (message.id + 1) % 65536
                 if message.tsig is not None:
