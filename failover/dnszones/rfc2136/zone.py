@@ -408,7 +408,8 @@ class RFC2136Zone(ZoneAdapter):
             except Unavailable as error:
                 raise PermitExpired(str(error), target=self.name) from None
 
-        require_valid()  # also before signing, which is slow for 100 updates
+        if any(permit.expires_mono <= self._mono() for permit in permits):
+            require_valid()  # raises before signing, which is slow for 100 updates
         for attempt in (1, 2):
             try:
                 connection = await self._connect()
