@@ -10,6 +10,7 @@ import multiprocessing
 import resource
 import tempfile
 import time
+from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 from statistics import quantiles
@@ -19,7 +20,7 @@ from failover.cli.memory_tuning import collect_garbage_rarely, return_freed_memo
 from failover.controller.clock import SystemClock
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.journal import RunState
+from failover.model.journal import RunState, StepState
 from failover.model.objects import Manifests, ObjectRef
 from failover.model.policy import Application, OnShortage, PlacementRule, Policy, Workload, WorkloadRef
 from failover.model.timing import Timing
@@ -125,7 +126,9 @@ async def _deploy(fleet: FakeFleet) -> float:
     )
     run = fleet.controller.context.runs
     await fleet.until(lambda: run[answer["run"]].state.final, seconds=PATIENCE_S, step=0.1)
-    assert run[answer["run"]].state is RunState.DONE, answer
+    ended = run[answer["run"]]
+    notes = Counter(one.note for one in ended.steps.values() if one.state is not StepState.DONE)
+    assert ended.state is RunState.DONE, (ended.sentence, notes.most_common(5))
     return time.monotonic() - began
 
 
