@@ -320,6 +320,10 @@ class Plan:
         """The steps by the cluster or zone that must answer for them, in plan order."""
         return _grouped(self.steps, target_of)
 
+    def steps_in(self, cluster: str) -> tuple[Step, ...]:
+        """The steps for which this cluster must answer."""
+        return self.by_target.get(f"cluster/{cluster}", ())
+
     @cached_property
     def by_worker(self) -> Mapping[str, tuple[Step, ...]]:
         """The steps grouped by the worker that executes them, in plan order."""

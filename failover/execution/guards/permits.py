@@ -196,11 +196,7 @@ def _needs_no_verdict(run: Run, cluster: str) -> bool:
     """Whether the run changes a database member or suspends a CronJob in this cluster. Either has just responded, so no verdict is
     needed.
     """
-    urgent = (
-        one
-        for one in run.plan.steps
-        if isinstance(one, DatabaseStep | CronJobStep) and one.cluster == cluster
-    )
+    urgent = (one for one in run.plan.steps_in(cluster) if isinstance(one, DatabaseStep | CronJobStep))
     return any(isinstance(one, DatabaseStep) or one.suspend for one in urgent)
 
 
@@ -274,12 +270,11 @@ def _off_plan_refusals(intent: Intent, run: Run, situation: GuardContext) -> Ite
     if run.state in (RunState.HALTED, RunState.AWAITING_APPROVAL):
         yield refuse("halted", f"run {run.id} is {run.state}")
     if isinstance(change, RaiseFence):
-        touched = {
-            step.cluster
-            for step in run.plan.steps
-            if isinstance(step, ScaleStep | ObjectStep | DatabaseStep | RestartStep | CronJobStep)
-        }
-        if run.state.final or change.epoch != intent.epoch or change.cluster not in touched:
+        touched = any(
+            isinstance(step, ScaleStep | ObjectStep | DatabaseStep | RestartStep | CronJobStep)
+            for step in run.plan.steps_in(change.cluster)
+        )
+        if run.state.final or change.epoch != intent.epoch or not touched:
             yield refuse(
                 "off-plan",
                 f"cannot record leader epoch {change.epoch} in cluster {change.cluster} to lock out former "
