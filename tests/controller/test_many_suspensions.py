@@ -7,11 +7,14 @@ import pytest
 
 from failover.controller.automation import loop, suspension_priority
 from failover.controller.pace import Pace
+from failover.controller.runs.ready_replicas import ReadinessReader
+from failover.controller.runs.record_readiness import AddressReadiness
 from failover.controller.runs.record_steps import RecordSteps
 from failover.lab.virtual import run_virtual
 from failover.model.guard_settings import AddReplicas
 from failover.model.plan import RunKind
 from failover.model.policy import OnShortage
+from failover.model.suspensions import AddressReason
 from tests.support.adaptive_fleet import SOUTH, WEST, AdaptiveFleet, adaptive, an_adaptive_fleet
 from tests.support.policies import WEB, policy
 
@@ -72,5 +75,43 @@ def test_pre_scaling_follows_the_suspension_unless_that_needs_its_replicas(
             assert scaled_at > first[RunKind.ADDRESS_SUSPENSION].closed_at
         assert fleet.held.answered == (SOUTH, WEST)
         assert [fleet.context.observed.ready_at(name, WEB) for name in ("south-1", "west-1")] == [9, 9]
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize(
+    ("applications", "reason", "shared_s"),
+    [
+        (1, AddressReason.DEAD, 0.5),
+        (40, AddressReason.DEAD, 2),
+        (1000, AddressReason.DEAD, 5),
+        (40, AddressReason.OUTLIER, 0.5),
+    ],
+)
+def test_only_many_dead_addresses_share_a_readiness_read_for_seconds(
+    monkeypatch: pytest.MonkeyPatch, applications: int, reason: AddressReason, shared_s: float
+) -> None:
+    async def story() -> None:
+        fleet = await an_adaptive_fleet()
+        await fleet.fail()
+        monkeypatch.setattr(RecordSteps, "round", lambda *_: asyncio.sleep(60))
+        await fleet.order(0, wait=False)
+        (run,) = fleet.context.open_runs()
+        (part,) = run.plan.applications
+        part = replace(
+            part,
+            addresses=tuple(replace(one, order=replace(one.order, reason=reason)) for one in part.addresses),
+        )
+        others = (replace(part, application=f"other-{number}") for number in range(1, applications))
+        run = replace(run, plan=replace(run.plan, applications=(part, *others)))
+        readiness = AddressReadiness(fleet.context, ReadinessReader(fleet.context))
+
+        async def ready_after(seconds: float) -> object:
+            await fleet.clock.sleep(seconds)
+            return (await readiness.of(run, part.application)).ready["south-1", WEB]
+
+        assert await ready_after(0) == 6
+        fleet.clusters["south-1"].set_replicas(WEB, 1, "kubectl")
+        assert (await ready_after(shared_s - 0.1), await ready_after(0.2)) == (6, 1)
 
     run_virtual(story())
