@@ -9,7 +9,7 @@ from failover.model.policy import Mode
 from failover.model.steps import ChangeRecordsStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
 from failover.planner import end_prescaling, plan
-from tests.planner.fleet import EAST, NORTH, THREE, WEST, placed
+from tests.planner.fleet import EAST, NORTH, THREE, WEST, domain, placed
 from tests.planner.test_target import differences, running
 from tests.planner.whole.stage import App, Part, Stage
 
@@ -68,3 +68,18 @@ def test_a_sync_is_offered_for_an_overloaded_standby_once_the_usual_clusters_ser
     assert differences(stage) == drift
     stage.sync()
     assert (running(stage), stage.published["shop"]) == ({EAST: 4, NORTH: 4}, {EAST, NORTH})
+
+
+@pytest.mark.parametrize(("replicas", "joins"), [(1, False), (3, True)])
+def test_a_standby_started_by_hand_joins_dns_only_if_it_can_carry_its_share(
+    replicas: int, joins: bool
+) -> None:
+    rules = tuple(replace(one, group=int(one.cluster == WEST)) for one in placed(*THREE))
+    stage = Stage([App((Part("web", 8),), rules=rules)]).start().set(WEST, replicas)
+    repair = replace(stage.request(RunKind.REPAIR, by_person=True), domain=domain(stage.policy.zones[0].name))
+    assert plan(stage.snapshot, stage.policy, repair).is_empty != joins
+    assert bool(differences(stage)) == joins
+    stage.sync()
+    assert (WEST in stage.published["shop"], running(stage)[WEST]) == (joins, replicas)
+    stage.lose(EAST, NORTH, by_person=True)
+    assert (stage.published["shop"], running(stage)[WEST]) == ({WEST}, 8 + replicas)

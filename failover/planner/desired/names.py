@@ -12,10 +12,12 @@ from enum import Enum
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
+from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.records import RecordType
 from failover.model.values import value_type
 from failover.model.zones import DNSName
+from failover.planner.desired.weak_standbys import weak_standbys
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.placement.eligibility import cordon_of
@@ -100,7 +102,12 @@ def duties_of(
         )
     }
     clusters = clusters or dict.fromkeys(cluster for name in application.dns for cluster in name.clusters)
-    return {name: _duty(fleet, application, name, running, needed, outlook) for name in clusters}
+    duties = {name: _duty(fleet, application, name, running, needed, outlook) for name in clusters}
+    for workload in running if fleet.request.run_kind in (RunKind.SYNC, RunKind.REPAIR) else ():
+        serving = {name for name, duty in duties.items() if duty is TrafficDuty.SERVES}
+        weak = weak_standbys(fleet, application, workload, serving, outlook.replicas)
+        duties |= dict.fromkeys(weak, TrafficDuty.EITHER)
+    return duties
 
 
 def _count_after_plan(fleet: FleetView, outlook: AfterPlan, cluster: ClusterName, ref: WorkloadRef) -> int:
