@@ -10,11 +10,12 @@ from failover.lab.fakes.cluster import InMemoryCluster
 from failover.lab.virtual import run_virtual
 from failover.model.guard_settings import AddReplicas, GuardSettings
 from failover.model.ids import ClusterName
+from failover.model.journal import RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Mode
 from failover.model.timing import Timing
 from tests.controller.test_region_loss_in_virtual_time import runs
-from tests.support.manifests import PAGES, SiteFleet, a_site
+from tests.support.manifests import PAGES, SITE, SiteFleet, a_site, manifest, manifests
 
 GUARDS = GuardSettings(changes_per_second=100.0, add_replicas=AddReplicas.ON_SUSPICION)
 SLOWLY = 0.1
@@ -150,6 +151,30 @@ def test_a_reading_from_before_a_deploy_names_nothing_as_lacking() -> None:
         await site.fleet.clock.sleep(1)
         controller.context.seen_objects = older
         assert not controller.status()["differences"]
+        await site.fleet.stop()
+
+    run_virtual(story())
+
+
+def test_a_slow_dry_run_of_many_objects_gets_the_time_to_finish() -> None:
+    async def story() -> None:
+        site = await a_site()
+        controller, files = site.fleet.controller, manifests(site.clusters)[SITE]
+        assert controller is not None
+        more = (manifest("ConfigMap", f"page-{number}", {}) for number in range(100))
+        await controller.in_force.use_manifests({SITE: replace(files, objects=(*files.objects, *more))})
+        port = controller.context.ports.clusters[ClusterName("west-1")]
+        compare = port.compare_objects
+
+        async def slowly(application: Any, wanted: Any, owned: Any) -> Any:
+            await site.fleet.clock.sleep(0.4 * len(wanted))
+            return await compare(application, wanted, owned)
+
+        await site.command(verb="start")
+        port.compare_objects = slowly  # type: ignore[method-assign, assignment]
+        await site.fleet.until(lambda: runs(site.fleet)[-1].state.final, seconds=900)
+        assert runs(site.fleet)[-1].state is RunState.DONE, runs(site.fleet)[-1].sentence
+        assert site.replicas["west-1"] == 2
         await site.fleet.stop()
 
     run_virtual(story())

@@ -25,6 +25,8 @@ REFUSED_S = 3.0
 """How long a refusal may last before it counts: admission reads new definitions and service accounts from a cache."""
 WEBHOOKS_S = 120.0
 """How long a new webhook or APIService may take to answer, for example until its certificate is injected."""
+PER_OBJECT_S = 0.5
+"""A dry run of many objects gets this long for each. After a timeout it starts from the first, so it might never finish."""
 SILENT = "target-silent"
 _NOT_SERVED = ("does not know the kind", "is currently unable to handle the request")
 
@@ -99,7 +101,7 @@ class DryRuns:
             return ()
         if port is None:
             raise TimeoutError("the controller has no connection to the cluster")
-        async with asyncio.timeout(ANSWER_MAX_S):
+        async with asyncio.timeout(max(ANSWER_MAX_S, min(step.deadline_s, PER_OBJECT_S * len(wanted)))):
             return await port.compare_objects(step.application, wanted, context.ledger.rows(step.cluster))
 
 
