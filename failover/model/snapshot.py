@@ -66,6 +66,12 @@ class Displacement:
     plan: Plan
     finished_at: datetime
     moved: tuple[ApplicationName, ...] = ()
+    returned: tuple[tuple[ClusterName, ApplicationName], ...] = ()
+    """The applications that have already failed back to some of its sources."""
+
+    def awaited(self, application: ApplicationName) -> set[ClusterName]:
+        """The sources to which the application has yet to fail back."""
+        return {name for name in self.plan.sources if (name, application) not in self.returned}
 
 
 @value_type

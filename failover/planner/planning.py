@@ -339,12 +339,10 @@ def _plan_failback(fleet: FleetView, refusals: tuple[Refusal, ...]) -> Plan:
         and _applications_of(item) & {one.name for one in fleet.policy.applications}
         <= {name for name in back if item in concerned[name][1]}
     )
-    covered = {item.run for item in displacements if fleet.sources.issuperset(item.plan.sources)} - set(
-        undoes
-    )
     for number, part in enumerate(parts):
-        if part.plan.application in back:
-            own = tuple(item.run for item in concerned[part.plan.application][1] if item.run in covered)
+        if (name := part.plan.application) in back:
+            moves = (item for item in concerned[name][1] if item.run not in undoes)
+            own = tuple(item.run for item in moves if item.awaited(name) <= fleet.sources)
             parts[number] = replace(part, plan=replace(part.plan, undoes=own))
     made = _assemble(fleet, applications, parts, ())
     return replace(made, undoes=undoes)

@@ -201,10 +201,8 @@ def move_rows(
     found: dict[str, document.MoveRow] = {}
     clusters, known = context.policy.fleet.region_of, {one.name for one in context.policy.applications}
     for item in context.history.displacements:
-        sources, moved = (
-            [name for name in item.plan.sources if name in clusters],
-            known.intersection(item.moved),
-        )
+        moved = known.intersection(item.moved)
+        sources = {name for one in moved for name in item.awaited(one) if name in clusters}
         if sources and moved:
             domain = str(item.domain)
             before = found.get(domain)

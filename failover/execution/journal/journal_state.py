@@ -11,6 +11,7 @@ from failover.execution.guards.owned_names import newly_managed_names
 from failover.execution.journal.receipts import Receipts
 from failover.execution.journal.run_history import Folded, RunHistory
 from failover.execution.journal.suspended import shift_suspensions, suspensions_after
+from failover.execution.runs.displaced import failbacks_to_some
 from failover.execution.runs.fold import apply, as_draft, freeze_draft, shift_run_times
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.execution.runs.writer_records import WriterRecords, note_rejoined, note_step
@@ -147,6 +148,8 @@ class JournalState:
         needed = {item.run for item in history.displacements} | {run for _, run, _ in history.proofs.values()}
         needed |= {run.id for runs in history.preparations.values() for run in runs}
         needed |= {run.id for run in oldest if any(undone in needed for undone, _ in run.plan.reverts)}
+        moves = (self.runs[item.run] for item in history.displacements)
+        needed |= {run.id for move in moves for run in failbacks_to_some(move, oldest)}
         # Without its last restore, an older run would seem to have written an application's names last.
         kept = {name for run in oldest if run.id in needed and run.dns_landed for name in run.applications}
         latest = {name: run for run in closed if kept and run.dns_landed for name in run.applications}

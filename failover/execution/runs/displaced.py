@@ -228,7 +228,14 @@ def displacements(runs: Sequence[Run]) -> tuple[Displacement, ...]:
         gone = tuple(name for name in moved_applications(run) if name not in settled)
         if plan.steps or gone:
             found.append(
-                Displacement(run=run.id, domain=plan.domain, plan=plan, finished_at=run.closed_at, moved=gone)
+                Displacement(
+                    run=run.id,
+                    domain=plan.domain,
+                    plan=plan,
+                    finished_at=run.closed_at,
+                    moved=gone,
+                    returned=_returned_to_some(run, runs),
+                )
             )
     return tuple(found)
 
@@ -250,11 +257,31 @@ def moved_away(runs: Sequence[Run]) -> frozenset[tuple[ClusterName, ApplicationN
             for application in gone
             if (run.id, application) not in back
             for name in run.plan.sources
-        }
+        }.difference(_returned_to_some(run, runs) if gone else ())
         away -= {
             (name, application) for application in gone for name in clusters_relied_on(run.plan, application)
         }
     return frozenset(away)
+
+
+def failbacks_to_some(run: Run, runs: Iterable[Run]) -> list[Run]:
+    """The later failbacks to only some of the run's sources, such as one region of an evacuated provider."""
+    sources = set(run.plan.sources)
+    return [
+        other
+        for other in (runs if len(sources) > 1 else ())
+        if other.plan.run_kind is RunKind.FAILBACK and other.opened_at > run.opened_at
+        if not sources.isdisjoint(other.plan.sources) and not sources.issubset(other.plan.sources)
+    ]
+
+
+def _returned_to_some(run: Run, runs: Sequence[Run]) -> tuple[tuple[ClusterName, ApplicationName], ...]:
+    return tuple(
+        (cluster, name)
+        for other in failbacks_to_some(run, runs)
+        for name in returned_applications(other)
+        for cluster in other.plan.sources
+    )
 
 
 def _reverted_in_dns(run: Run) -> set[tuple[RunId, ApplicationName]]:
