@@ -1,11 +1,12 @@
 """A standby that has clients gets the replicas for them, and keeps those until a sync takes it out of DNS."""
 
+from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
 
 from failover.model.plan import RunKind
-from failover.model.policy import Mode
+from failover.model.policy import Mode, OnShortage
 from failover.model.steps import ChangeRecordsStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
 from failover.planner import end_prescaling, plan
@@ -83,3 +84,18 @@ def test_a_standby_started_by_hand_joins_dns_only_if_it_can_carry_its_share(
     assert (WEST in stage.published["shop"], running(stage)[WEST]) == (joins, replicas)
     stage.lose(EAST, NORTH, by_person=True)
     assert (stage.published["shop"], running(stage)[WEST]) == ({WEST}, 8 + replicas)
+
+
+@pytest.mark.parametrize("selected", [True, False], ids=["with a Service", "without one"])
+@pytest.mark.parametrize("on_shortage", [OnShortage.PARTIAL, OnShortage.HOLD])
+@pytest.mark.parametrize("move", [Stage.lose, Stage.drain])
+def test_a_move_sends_no_clients_to_one_replica_in_a_standby(
+    move: Callable[[Stage, str], object], on_shortage: OnShortage, selected: bool
+) -> None:
+    rules = tuple(replace(one, group=int(one.cluster == WEST)) for one in placed(*THREE))
+    more = {"mode": Mode.AUTO, "floor": 100, "on_shortage": on_shortage}
+    stage = Stage([App((Part("web", 12, selected=selected),), rules=rules, more=more)]).start().set(WEST, 1)
+    move(stage, EAST)
+    assert (running(stage)[NORTH] >= 12, stage.published["shop"], differences(stage)) == (True, {NORTH}, [])
+    stage.fail_back(EAST)
+    assert (running(stage), stage.published["shop"]) == ({EAST: 6, NORTH: 6, WEST: 1}, {EAST, NORTH})

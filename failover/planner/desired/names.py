@@ -103,7 +103,9 @@ def duties_of(
     }
     clusters = clusters or dict.fromkeys(cluster for name in application.dns for cluster in name.clusters)
     duties = {name: _duty(fleet, application, name, running, needed, outlook) for name in clusters}
-    for workload in running if fleet.request.run_kind in (RunKind.SYNC, RunKind.REPAIR) else ():
+    for workload in (
+        running if fleet.request.run_kind in (RunKind.SYNC, RunKind.REPAIR, RunKind.FAILBACK) else ()
+    ):
         serving = {name for name, duty in duties.items() if duty is TrafficDuty.SERVES}
         weak = weak_standbys(fleet, application, workload, serving, outlook.replicas)
         duties |= dict.fromkeys(weak, TrafficDuty.EITHER)

@@ -13,6 +13,7 @@ from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.served_shares import CLEARLY_WORSE
 from failover.planner.clients.service import service, service_at
+from failover.planner.desired.weak_standbys import weak_standbys
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, PlacementRequest, idle_after_suspension
 from failover.planner.placement.eligibility import (
@@ -75,6 +76,10 @@ def moved_traffic(
             _meet_floor(fleet, application, move, clusters) for move in moves if not move.single
         )
 
+    if clients_in(fleet, application).standbys:
+        serving = set(filter(takes_traffic, carried)) - fleet.sources
+        weak = _weak_after(fleet, application, moves, serving) - added
+        incomplete.update(weak if weak and carry(serving - weak) else ())
     traffic = plan_traffic(fleet, application, added, takes_traffic, carry)
     if not (returning := _republished_clusters(fleet, application, traffic) - added):
         return traffic
@@ -91,6 +96,16 @@ def moved_traffic(
         )
         traffic = without if _serves_more(fleet, application, moves, without, traffic) else traffic
     return traffic
+
+
+def _weak_after(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], serving: Collection[ClusterName]
+) -> set[ClusterName]:
+    """The standbys that stay too small for a share of the clients."""
+    planned = {(row.cluster, row.workload): row.after for move in moves for row in move.placements}
+    return {
+        name for move in moves for name in weak_standbys(fleet, application, move.workload, serving, planned)
+    }
 
 
 def _republished_clusters(

@@ -21,6 +21,7 @@ from failover.model.record_families import client_parts, has_uneven_families
 from failover.model.records import RecordChange, RecordSet, RecordType
 from failover.model.values import replace
 from failover.model.zones import DNSName, Publish
+from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 
 Shares = dict[ClusterName, Fraction]
 ClusterWeights = dict[ClusterName, Exact]
@@ -45,6 +46,7 @@ class Clients:
     withheld: Mapping[DNSName, frozenset[str]] = field(default_factory=dict)
     """The values that the provider's health checks keep out of the answers. They count only in `observed`."""
     as_observed: bool = False
+    standbys: frozenset[ClusterName] = frozenset()
     _shares: dict[object, Shares] = field(default_factory=dict, init=False, compare=False, repr=False)
     """Results by their arguments. A plan asks for the same shares several times for each workload."""
 
@@ -175,7 +177,18 @@ class Clients:
             if (baseline.get(one) or one in beside)
             and (weight := self._baseline_weight(name, held, one, raised=one in beside))
         }
-        return dict(list(weights.items())[:1]) if _publishes_one(name) else weights
+        if _publishes_one(name):
+            return dict(list(weights.items())[:1])
+        if held.steered or not (standbys := self.standbys.intersection(weights).difference(beside)):
+            return weights
+        # An unpublished standby that is too small for its share is a reserve: its replicas have no clients.
+        least = MIN_READY_SHARE * sum(baseline.get(one, 0) for one in weights) / sum(weights.values())
+        idle = standbys - self._answered_weights(name, held).keys()
+        return {
+            one: weight
+            for one, weight in weights.items()
+            if one not in idle or baseline[one] >= least * weight
+        }
 
     def _baseline_weight(
         self, name: DNSName, held: RecordSet, cluster: ClusterName, *, raised: bool = False
@@ -218,7 +231,24 @@ def clients_of(
         for name, held in names.items()
         if withheld and held.steered and (some := withheld.get((name.zone, held.name)))
     }
-    return Clients(names, values, clusters, known=bool(keys) and leading == set(keys.values()), withheld=own)
+    return Clients(
+        names,
+        values,
+        clusters,
+        known=bool(keys) and leading == set(keys.values()),
+        withheld=own,
+        standbys=standbys_of(application),
+    )
+
+
+def standbys_of(application: Application) -> frozenset[ClusterName]:
+    """The clusters that are in a later placement group, and in no workload's first."""
+    first, later = set[ClusterName](), set[ClusterName]()
+    for rules in (one.placement for one in application.workloads):
+        lowest = min((rule.group for rule in rules), default=0)
+        for rule in rules:
+            (first if rule.group == lowest else later).add(rule.cluster)
+    return frozenset(later - first)
 
 
 def _share_in_fleet(held: RecordSet) -> Fraction:

@@ -178,7 +178,7 @@ def shrink_targets(
         for name, goal in one.goal.items()
     ):
         return targets
-    expecting = clients_in(fleet, application).normally_published
+    expecting = clients_in(fleet, application).normally_published - _reserves(fleet, application, targets)
     for target in targets.values():
         idle = (expecting | closed_by_database(fleet, application, target.workload)).difference(reached)
         if target.counted or fleet.request.run_kind is not RunKind.SYNC:
@@ -186,6 +186,20 @@ def shrink_targets(
             remove_replacements(fleet, application, target, reached, idle if follows else (), making_room)
     keep_groups_whole(fleet, application, targets, published)
     return targets
+
+
+def _reserves(fleet: FleetView, application: Application, targets: Targets) -> set[ClusterName]:
+    """The standbys that run only their baseline, which is too small to get clients. Their replicas need no replacements."""
+    clients = clients_in(fleet, application)
+    return {
+        name
+        for name in clients.standbys
+        if all(one.goal.get(name, 0) == one.replicas.at(name).resting for one in targets.values())
+        if any(
+            one.goal.get(name) and name not in clients.baseline_shares(one.replicas.resting)
+            for one in targets.values()
+        )
+    }
 
 
 def duties_after(
