@@ -166,6 +166,8 @@ def _how_requests_fail(application: ApplicationRow, failure: FailureRow) -> str:
 def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
     """A pending decision comes first. No move is offered where it cannot help."""
     lead, request, name = facts.lead, facts.request, facts.key.partition("/")[2]
+    if move := _move_during_freeze(status, facts):
+        return CauseAdvice(lead.doing, move, lead.runbook)
     if request is not None and request.kind.person is PersonNeeded.SEPARATELY:
         command = request.commands[-1] if request.code == "approval" else _command(request)
         return CauseAdvice(_describe_decision(status, request), command or _explain(facts), request.runbook)
@@ -195,6 +197,18 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
             "Automation moves nothing while the cluster serves.", _explain(facts), lead.runbook
         )
     return CauseAdvice(lead.doing, _command(request or lead, lead, *facts.symptoms), lead.runbook)
+
+
+def _move_during_freeze(status: Status, facts: CauseFacts) -> str:
+    """The command that moves a lost region, in place of resuming automation or a run, which would freeze again; or ""."""
+    if (
+        not status["freeze"]
+        or facts.zone
+        or not facts.request
+        or facts.request.code not in ("frozen", "run-halted")
+    ):
+        return ""
+    return _command(*(one for one in facts.symptoms if one.code == "not-moved"))
 
 
 def _refusals(status: Status, applications: tuple[str, ...]) -> list[RefusalRow]:
