@@ -25,7 +25,8 @@ def _describe_scope(plan: Plan, policy: Policy) -> tuple[str, ...]:
     if plan.run_kind.about_database or plan.run_kind is RunKind.SUSPENSION:
         return _describe_deploy(plan)
     entries = {entry.name: entry for entry in policy.fleet.clusters}
-    sources = [entries[name] for name in plan.sources if name in entries]
+    affected = {step.cluster for step in plan.scales} if plan.run_kind is RunKind.REBALANCE else plan.sources
+    sources = [entries[name] for name in sorted(affected) if name in entries]
     regions = sorted({entry.region for entry in sources})
     parts = [part for part in plan.applications if part.database is None]
     acting = [part for part in parts if part.left_out is None]

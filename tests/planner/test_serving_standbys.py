@@ -10,6 +10,7 @@ from failover.model.policy import Mode, OnShortage
 from failover.model.steps import ChangeRecordsStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
 from failover.planner import end_prescaling, plan
+from failover.planner.explain import blast_radius
 from tests.planner.fleet import EAST, NORTH, THREE, WEST, domain, placed
 from tests.planner.test_target import differences, running
 from tests.planner.whole.stage import App, Part, Stage
@@ -99,3 +100,10 @@ def test_a_move_sends_no_clients_to_one_replica_in_a_standby(
     assert (running(stage)[NORTH] >= 12, stage.published["shop"], differences(stage)) == (True, {NORTH}, [])
     stage.fail_back(EAST)
     assert (running(stage), stage.published["shop"]) == ({EAST: 6, NORTH: 6, WEST: 1}, {EAST, NORTH})
+
+
+def test_rebalancing_empties_a_standby_and_counts_the_clusters_that_it_changes() -> None:
+    rules = tuple(replace(one, group=int(one.cluster == WEST)) for one in placed(*THREE))
+    stage = Stage([App((Part("web", 12),), rules=rules)]).start().set(WEST, 2)
+    assert "affects 3 of 3 clusters" in blast_radius(stage.rebalance(), stage.policy)[0]
+    assert running(stage) == {EAST: 7, NORTH: 7}
