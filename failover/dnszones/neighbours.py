@@ -121,7 +121,7 @@ def findings(
                     continue
                 follows = owner == key[0] and kind == HTTPS and key[0] not in steered
                 binding = binding_of(text, key[0])
-                found += _binding_findings(f"{owner} {kind}", binding, key, managed, around, follows)
+                found += _binding_findings(f"{owner} {kind}", binding, key, managed, records, around, follows)
         if key[0].startswith(WILDCARD):
             found += _wildcard_exceptions(key[0], managed, records, around)
     return list(dict.fromkeys(found))
@@ -272,6 +272,7 @@ def _binding_findings(
     binding: ServiceBinding,
     key: RecordKey,
     managed: Collection[RecordKey],
+    records: RecordValues,
     around: ZonePolicyContext,
     follows: bool,
 ) -> Iterator[NameFinding]:
@@ -296,11 +297,21 @@ def _binding_findings(
         elif not follows:
             yield _unmoved_record_finding(what, found, around, f"remove its {HINTS[family]}")
         elif family.value == kind:
-            yield NameFinding(
-                f"{what}: no action is needed, because a failover updates this record's "
-                f"{HINTS[family]} parameter together with the {family} record",
-                stays=False,
-            )
+            yield NameFinding(_describe_hints(what, family, found, records.get(key, ())), stays=False)
+
+
+def _describe_hints(what: str, family: RecordType, hinted: Sequence[str], published: Sequence[str]) -> str:
+    """Hints that follow the addresses can still be outdated, because a failover does not wait for them."""
+    outdated = set(map(endpoint_key, hinted)).difference(map(endpoint_key, published))
+    if outdated and published and not any(value.startswith(ALIAS) for value in published):
+        return (
+            f"{what} sends clients to {', '.join(sorted(outdated)[:SHOWN_MAX])}, which the {family} record lacks: "
+            f"correct or remove its {HINTS[family]}"
+        )
+    return (
+        f"{what}: no action is needed, because a failover updates this record's "
+        f"{HINTS[family]} parameter together with the {family} record"
+    )
 
 
 def _unmoved_record_finding(

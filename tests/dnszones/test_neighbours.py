@@ -107,6 +107,20 @@ async def test_a_change_is_sent_although_the_hints_wait_behind_other_questions(w
 
 
 @WIRED
+@pytest.mark.parametrize(
+    ("hint", "said"), [(WEST, "no action is needed"), (f"{EAST},{WEST}", f"sends clients to {EAST}, which")]
+)
+async def test_the_check_names_a_hint_that_stayed_behind(world: World, hint: str, said: str) -> None:
+    zone = world.open()
+    await world.outside("shop", "HTTPS", 300, f"1 . ipv4hint={hint}")
+    await create(zone, record("shop", WEST))
+    await until_effective(zone, record("shop", WEST))
+    problems = await zone.check([SHOP_A])
+    assert [item.warning for item in problems] == [True], problems
+    assert said in problems[0].sentence
+
+
+@WIRED
 async def test_https_hints_change_in_the_same_change(world: World) -> None:
     zone, who = world.open(), Writer()
     shop, both = record("shop", EAST), record("shop", EAST, WEST)

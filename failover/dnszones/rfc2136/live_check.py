@@ -174,12 +174,19 @@ async def _neighbours(
     """Reads the other records that affect where clients of these names go, such as HTTPS records. What cannot be read is left out:
     `_check_name_conflicts` tells why.
     """
-    asked = [
-        (absolute_name(name), dns.rdatatype.from_text(kind))
-        for name, kind in neighbour_queries(names, apex.to_text())
-    ]
+    asked = _questions(neighbour_queries(names, apex.to_text()))
+    found = await _read_values(await _existing(asked, apex, exchange), look_up)
+    hinted = _questions([key for key in names if (key[0], HTTPS) in found])
+    return {**found, **await _read_values(hinted, look_up)} if hinted else found
+
+
+def _questions(keys: Sequence[RecordKey]) -> list[Question]:
+    return [(absolute_name(name), dns.rdatatype.from_text(kind)) for name, kind in keys]
+
+
+async def _read_values(asked: Sequence[Question], look_up: AskMany) -> RecordValues:
     found: dict[RecordKey, tuple[str, ...]] = {}
-    for result in await look_up(await _existing(asked, apex, exchange)):
+    for result in await look_up(asked):
         if isinstance(result, RRsetAnswer) and result.rrset is not None:
             owner, kind = (
                 result.rrset.name.canonicalize().to_text(),
