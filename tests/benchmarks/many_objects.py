@@ -124,6 +124,7 @@ async def _deploy(fleet: FakeFleet) -> float:
             "overrides": ["soak"],
         }
     )
+    assert answer["run"], (answer.get("refusals"), fleet.controller.context.observed.object_troubles)
     run = fleet.controller.context.runs
     await fleet.until(lambda: run[answer["run"]].state.final, seconds=PATIENCE_S, step=0.1)
     ended = run[answer["run"]]

@@ -178,3 +178,37 @@ def test_a_slow_dry_run_of_many_objects_gets_the_time_to_finish() -> None:
         await site.fleet.stop()
 
     run_virtual(story())
+
+
+@pytest.mark.parametrize(
+    ("objects", "read_s", "serving"),
+    [(400, 36, {"north-1", "south-1", "west-1"}), (0, 600, {"north-1", "south-1"})],
+    ids=["many objects", "no answer"],
+)
+def test_a_deploy_places_its_replicas_although_a_cluster_is_slow_to_read(
+    objects: int, read_s: float, serving: set[str]
+) -> None:
+    async def story() -> None:
+        site = await a_site()
+        controller, files = site.fleet.controller, manifests(site.clusters)[SITE]
+        assert controller is not None
+        more = (manifest("ConfigMap", f"page-{number}", {}) for number in range(objects))
+        await controller.in_force.use_manifests({SITE: replace(files, objects=(*files.objects, *more))})
+        port = controller.context.ports.clusters[ClusterName("west-1")]
+        compare = port.compare_objects
+
+        async def slowly(application: Any, wanted: Any, owned: Any) -> Any:
+            try:
+                await site.fleet.clock.sleep(read_s)
+            finally:
+                await site.fleet.clock.sleep(0.01)  # a real timeout never ends on the dot
+            return await compare(application, wanted, owned)
+
+        port.compare_objects = slowly  # type: ignore[method-assign, assignment]
+        await site.command(verb="start")
+        await site.fleet.until(lambda: runs(site.fleet)[-1].state.final, seconds=900)
+        assert {name for name, count in site.replicas.items() if count} == serving
+        assert sum(site.replicas[name] for name in serving) == 6
+        await site.fleet.stop()
+
+    run_virtual(story())

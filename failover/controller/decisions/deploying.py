@@ -36,6 +36,7 @@ from failover.planner.objects.holds import is_named
 from failover.policy.fields import closest_name
 
 ObjectReadings = tuple[ClusterObjects, ...]
+READ_S_PER_OBJECT = 0.1
 OBJECT_CACHE_S = 15.0
 """How long the objects read for a shown plan may be reused, once, to start that plan."""
 
@@ -177,7 +178,7 @@ class LiveObjectCache:
             (before, at, objects), self._latest = self._latest, None
             if now - at < OBJECT_CACHE_S and before == releases:
                 return objects
-        found = await read_objects(self.context, releases)
+        found = await read_objects(self.context, releases, per_object_s=READ_S_PER_OBJECT)
         if keep:
             self._latest = (releases, now, found)
             asyncio.get_running_loop().call_later(OBJECT_CACHE_S, self._forget, now)

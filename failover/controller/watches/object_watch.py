@@ -42,17 +42,28 @@ ALL_EVERY_S = 60.0
 
 
 async def read_objects(
-    context: Context, releases: Iterable[Release], clusters: Iterable[ClusterName] | None = None
+    context: Context,
+    releases: Iterable[Release],
+    clusters: Iterable[ClusterName] | None = None,
+    *,
+    per_object_s: float = 0.0,
 ) -> tuple[ClusterObjects, ...]:
-    """The state of these releases' objects in each cluster. An unreachable cluster has `taken_mono` None and delays no other."""
+    """The state of these releases' objects in each cluster. An unreachable cluster has `taken_mono` None and delays no other.
+
+    `per_object_s` gives a cluster with many objects more than `READ_TIMEOUT_S`.
+    """
     releases = tuple(releases)
     asked = {name for release in releases for name in release.clusters}
     chosen = sorted(asked if clusters is None else asked & set(clusters))
-    return tuple(await asyncio.gather(*(_read_cluster_objects(context, releases, name) for name in chosen)))
+    return tuple(
+        await asyncio.gather(
+            *(_read_cluster_objects(context, releases, name, per_object_s) for name in chosen)
+        )
+    )
 
 
 async def _read_cluster_objects(
-    context: Context, releases: tuple[Release, ...], cluster: ClusterName
+    context: Context, releases: tuple[Release, ...], cluster: ClusterName, per_object_s: float
 ) -> ClusterObjects:
     """Reads one cluster's objects, release by release. Forbidden objects are marked as refused; other errors omit the objects."""
     port, began = context.ports.clusters.get(cluster), context.now().mono
@@ -65,6 +76,7 @@ async def _read_cluster_objects(
     states: list[ObjectState] = []
     forbidden: dict[ObjectRef, ObjectState] = {}
     failed, answered, lost_s = 0, 0, 0.0
+    within_s = max(READ_TIMEOUT_S, per_object_s * sum(len(one.clusters.get(cluster, ())) for one in releases))
     for release in _in_read_order(context, releases, cluster):
         key, asked = (cluster, release.application), context.now().mono
         if lost_s >= (
@@ -73,7 +85,7 @@ async def _read_cluster_objects(
             failed += 1
             break
         try:
-            async with asyncio.timeout(began + READ_TIMEOUT_S - asked):
+            async with asyncio.timeout(began + within_s - asked):
                 wanted = await with_bodies(context, release, cluster)
                 states += await port.compare_objects(release.application, wanted, owned) if wanted else ()
         except Forbidden as error:

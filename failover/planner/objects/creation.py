@@ -72,7 +72,8 @@ class CreatableObjects:
 def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_s: float) -> CreatableObjects:
     """Returns the objects that could be created in each cluster. An object counts as missing only if a recent read shows that.
 
-    Only a deploy may create a version that has not run anywhere yet.
+    Only a deploy may create a version that has not run anywhere yet. Its reads always count: they were made for this plan, and
+    are as old as the slowest cluster's answer.
     """
     deploys = request.run_kind is RunKind.DEPLOY
     missing: dict[ApplicationAt, tuple[tuple[ObjectRow, WantedObject], ...]] = {}
@@ -80,7 +81,7 @@ def creations(snapshot: Snapshot, states: States, request: PlanRequest, max_age_
     recent = [
         seen
         for seen in snapshot.objects
-        if seen.taken_mono is not None and snapshot.now.mono - seen.taken_mono <= max_age_s
+        if seen.taken_mono is not None and (deploys or snapshot.now.mono - seen.taken_mono <= max_age_s)
     ]
     for release in snapshot.releases:
         proven = deploys or _runs_somewhere(release, states)
