@@ -376,7 +376,7 @@ class Controller:
         )
         leader = None if self.acting else self.peers.leader_note()
         self.peers.bursts = self.bursts = leader.bursts if leader else context.checks.order_bursts()
-        self.vantage.burst(self.bursts)
+        self.vantage.burst(None if self.acting and self.decider.priority.delays_bursts else self.bursts)
 
     async def _act(self, now: Now) -> None:
         """Do the leader's share of a tick: run the periodic checks, let automation decide, and advance the runs."""

@@ -120,8 +120,6 @@ class ProbeRunner:
         gives_way: Callable[[], bool] = bool,
     ) -> None:
         self._gives_way, self._turn = gives_way, asyncio.Lock()
-        self._burst_turn = asyncio.Lock()
-        """Bursts have their own queue, so that no probe of a verdict waits behind them."""
         self._report = report
         self._vantage = vantage
         self._boot_id = boot_id
@@ -145,7 +143,7 @@ class ProbeRunner:
         self._bursts = BurstSender(
             clock=clock,
             listed=self._listed,
-            send=self._send_in_burst,
+            send=self._send,
             emit=lambda definition, result, count, began: self._emit(
                 definition, "", result, began, burst=count
             ),
@@ -231,7 +229,8 @@ class ProbeRunner:
         while True:
             await self._clock.sleep(next_at - self._clock.now().mono)
             if self._gives_way():
-                await _take_turn(self._turn)
+                async with self._turn:
+                    await asyncio.sleep(0)  # an idle loop is back at once
             started = self._clock.now().mono
             if self._has_rechecks and result.outcome.is_success:
                 result = await self._send_and_recheck(definition, result.latency_ms / 1000)
@@ -280,12 +279,6 @@ class ProbeRunner:
         if result.outcome.counts_as_failure:
             self._rechecks.begin(definition)
         return result
-
-    async def _send_in_burst(self, definition: ProbeDefinition) -> ProbeResult:
-        """Bursts give way if the loop has lagged lately. Otherwise their handshakes delay a DNS change, and look like slow answers."""
-        if self.lag.worst(self._clock.now().mono - LAG_HISTORY_S):
-            await _take_turn(self._burst_turn)
-        return await self._send(definition)
 
     async def _send(self, definition: ProbeDefinition) -> ProbeResult:
         started = self._clock.now().mono
@@ -375,11 +368,6 @@ class ProbeRunner:
             ),
             ended,
         )
-
-
-async def _take_turn(queue: asyncio.Lock) -> None:
-    async with queue:
-        await asyncio.sleep(0)  # an idle loop is back at once
 
 
 async def _probe_with_timeout(probe: Callable[[], Awaitable[ProbeResult]], limit_s: float) -> ProbeResult:

@@ -11,6 +11,7 @@ from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.record_readiness import AddressReadiness
 from failover.controller.runs.record_steps import RecordSteps
 from failover.lab.virtual import run_virtual
+from failover.model.bursts import BurstOrder
 from failover.model.guard_settings import AddReplicas
 from failover.model.plan import RunKind
 from failover.model.policy import OnShortage
@@ -113,5 +114,39 @@ def test_only_many_dead_addresses_share_a_readiness_read_for_seconds(
         assert await ready_after(0) == 6
         fleet.clusters["south-1"].set_replicas(WEB, 1, "kubectl")
         assert (await ready_after(shared_s - 0.1), await ready_after(0.2)) == (6, 1)
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize(
+    ("slowdown", "stuck_in", "reason", "pauses"),
+    [
+        (4, "round", AddressReason.DEAD, True),
+        (1, "round", AddressReason.DEAD, False),
+        (4, "_verify", AddressReason.DEAD, False),
+        (4, "round", AddressReason.OUTLIER, False),
+    ],
+    ids=["short of CPU", "slow provider", "all is sent", "an outlier needs their evidence"],
+)
+def test_a_slow_leader_pauses_its_own_bursts_until_a_dead_address_has_left(
+    monkeypatch: pytest.MonkeyPatch, slowdown: int, stuck_in: str, reason: AddressReason, pauses: bool
+) -> None:
+    async def story() -> None:
+        fleet, followed = await an_adaptive_fleet(), []
+        controller, order = fleet.controller, BurstOrder(targets=())
+        controller.pace = replace(controller.pace, tick_s=controller.pace.tick_s * slowdown)
+        await fleet.clock.sleep(5)
+        await fleet.fail()
+        monkeypatch.setattr(RecordSteps, stuck_in, lambda *_: asyncio.sleep(60))
+        monkeypatch.setattr(
+            "failover.execution.guards.suspension_rules.suspension_shortage", lambda *_, **__: ""
+        )
+        assert await fleet.order(0, reason=reason, wait=False) == "running"
+        monkeypatch.setattr(fleet.context.checks, "order_bursts", lambda: order)
+        monkeypatch.setattr(controller.vantage, "burst", followed.append)
+        await fleet.clock.sleep(8)
+        assert followed[-1] == (None if pauses else order)
+        assert controller.bursts == order, "the other vantages go on"
+        await fleet.until(lambda: followed[-1] == order, seconds=4)
 
     run_virtual(story())

@@ -10,7 +10,6 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from failover.lab.virtual import VirtualClock, run_virtual
-from failover.model.bursts import TARGETS_MAX, BurstOrder
 from failover.model.ids import ClusterName, Subject, VantageName
 from failover.model.observation import (
     Observation,
@@ -388,27 +387,6 @@ def test_probes_that_give_way_start_one_in_each_turn_of_a_busy_loop(gives_way: b
 
     started = run_virtual(story())
     assert started[-1] == len(CLUSTERS)
-    assert max(after - before for before, after in itertools.pairwise(started)) == at_once
-
-
-@pytest.mark.parametrize(("lagged_ago_s", "at_once"), [(1, 1), (70, TARGETS_MAX)])
-def test_bursts_start_one_in_each_turn_of_a_loop_that_lags(lagged_ago_s: float, at_once: int) -> None:
-    async def story() -> list[int]:
-        bench, probes = Bench(), [asking(name, interval_s=1e6) for name in CLUSTERS]
-        bench.runner.update(probes, "g1")
-        await bench.clock.sleep(1)
-        stall(bench.clock, 0.2)
-        await bench.clock.sleep(lagged_ago_s)
-        bench.runner.burst(BurstOrder(targets=tuple(one.key for one in probes)))
-        started = [0]
-        for _ in range(5 * TARGETS_MAX):
-            await asyncio.sleep(0)
-            started.append(len(bench.prober.began))
-        bench.runner.stop()
-        return started
-
-    started = run_virtual(story())
-    assert started[-1] == TARGETS_MAX
     assert max(after - before for before, after in itertools.pairwise(started)) == at_once
 
 

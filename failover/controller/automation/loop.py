@@ -82,7 +82,7 @@ class AutomationLoop:
         self._returns, self._return_runner = EarlyReturn(context), JobRunner(context, on_opened)
         self._pending_objects = PendingObjects(context)
         self._suspender, self._address_runner = AddressSuspender(context, on_opened), JobRunner(context)
-        self._priority = SuspensionPriority(context, pace.tick_s)
+        self.priority = SuspensionPriority(context, pace.tick_s)
         self._unfinished_addresses = UnfinishedAddresses(context, on_opened)
         self._old_writers, self._fence_runner = DeposedWriters(context), JobRunner(context, on_opened)
         self._schedules, self._schedule_runner = DuplicateCronJobs(context), JobRunner(context, on_opened)
@@ -94,8 +94,8 @@ class AutomationLoop:
         self._schedule_runner.consider(self._schedules)
         if not self._address_runner.busy:
             self._address_runner.start(self._suspender.due())
-        self._priority.note_tick(self._suspender.dead_endpoints)
-        if self._priority.delays_decisions:
+        self.priority.note_tick(self._suspender.dead_endpoints)
+        if self.priority.delays_decisions:
             return
         self._return_runner.consider(self._returns)
         self._preparation_end.note_verdicts(context.judgement)
@@ -140,7 +140,7 @@ class AutomationLoop:
     @property
     def dns_comes_first(self) -> bool:
         """Whether an outage was confirmed or a suspension began a moment ago, and DNS is changing. Building the status would delay that."""
-        if self._priority.delays_status:
+        if self.priority.delays_status:
             return True
         if self.context.now().mono >= self._dns_first_until:
             return False
