@@ -12,7 +12,7 @@ from failover.model.ids import RegionName, VantageName
 from failover.model.members import BaselineWeight, Member, Routing
 from failover.model.observation import Outcome
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import OnShortage, VantageEntry
+from failover.model.policy import Mode, OnShortage, VantageEntry
 from failover.model.records import RecordChange
 from failover.model.verdict import SignalState, VerdictKind, Vote, VoteView
 from failover.planner.clients.latest_probes import LatestProbes
@@ -37,6 +37,7 @@ from tests.planner.fleet import (
     state,
     verdict,
 )
+from tests.planner.whole.stage import App, Part, Stage
 
 VANTAGES = (
     VantageEntry(name=VantageName("far")),
@@ -201,6 +202,20 @@ def test_a_cluster_that_awaits_its_failback_returns_after_a_loss_unless_its_weig
         EAST, state(ref(), 2)
     )
     assert published(world.lose(EAST)) == expected
+
+
+@pytest.mark.parametrize(("ready", "expected"), [(18, [WEST]), (12, [NORTH, WEST])])
+def test_a_recovered_cluster_that_would_need_headroom_returns_only_while_the_others_lack_ready_replicas(
+    ready: int, expected: list[str]
+) -> None:
+    """North would get half of the clients of 18 replicas, and runs 6."""
+    stage = Stage([App((Part("web", 18),), more={"mode": Mode.AUTO})]).start()
+    stage.lose(NORTH)
+    stage.prepare(EAST)
+    del stage.kinds[NORTH]
+    assert stage.table()[WEST] == (18,)
+    stage.ready[WEST, ref()] = ready
+    assert published(stage.plan(RunKind.EVACUATION, EAST)) == expected
 
 
 @pytest.mark.parametrize(("primary", "refused"), [(OK, False), (REFUSED, True)])

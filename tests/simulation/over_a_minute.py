@@ -14,7 +14,6 @@ OVER_A_MINUTE = {
     BROKEN_PATHS: SINGLE_WRITER,
     COLLISION: SINGLE_WRITER,
     DELISTED: SINGLE_WRITER,
-    "171-returns-without-headroom": SINGLE_WRITER,
     NO_NAMESPACE: "without `traffic: adaptive`, only a person fails back, or moves clients from a cluster whose probe passes",
     "752222697-lost-changes": "after a restore, the failover waits until a person runs `failover resume` (I28)",
 }

@@ -65,15 +65,19 @@ class Service:
     @property
     def served(self) -> Fraction:
         """The share of clients that are served. A cluster serves all its clients once it has two thirds of its `needed` replicas."""
+        return self._served_with(MIN_READY_SHARE)
+
+    @property
+    def served_without_headroom(self) -> Fraction:
+        """Like `served`, if a replica carries no more than its usual load."""
+        return self._served_with(Fraction(1))
+
+    def _served_with(self, enough: Fraction) -> Fraction:
         if not self.needed:
-            return (
-                min(Fraction(1), self.capacity / (MIN_READY_SHARE * self.demand))
-                if self.demand
-                else Fraction(1)
-            )
+            return min(Fraction(1), self.capacity / (enough * self.demand)) if self.demand else Fraction(1)
         return sum(
             (
-                share * min(Fraction(1), self.ready.get(name, 0) / (MIN_READY_SHARE * self.needed[name]))
+                share * min(Fraction(1), self.ready.get(name, 0) / (enough * self.needed[name]))
                 for name, share in self.shares.items()
                 if share
             ),

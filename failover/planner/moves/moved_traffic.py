@@ -124,7 +124,7 @@ def _serves_more(
     """Whether the DNS changes `one` serve clearly more clients than `other`, without being blocked by `onShortage: hold`.
 
     For example, `other` puts a cluster back into DNS with 80 % of the traffic and a third of the replicas, and `one` leaves it
-    out.
+    out. If both serve all clients, `one` wins if it needs no headroom for that, with the replicas that are ready now.
     """
     if one.refusal is not None or one.held_back != other.held_back:
         return False
@@ -138,8 +138,21 @@ def _serves_more(
         )
         if application.on_shortage is OnShortage.HOLD and not first.keeps(floor):
             return False
-        gains.append(first.served - second.served)
+        ready_now = service(clients.after(one.changes), need, _ready_now(fleet, move), floor=floor)
+        if second.served == ready_now.served_without_headroom == 1:
+            gains.append(1 - second.served_without_headroom)
+        else:
+            gains.append(first.served - second.served)
     return bool(gains) and min(gains) >= 0 and max(gains) >= CLEARLY_WORSE
+
+
+def _ready_now(fleet: FleetView, move: Move) -> dict[ClusterName, int]:
+    """The replicas that are ready and stay. Unlike `Move.ready`, they include pre-scaled ones."""
+    return {
+        cluster: min(planned, state.ready)
+        for cluster, planned in move.credited
+        if (state := fleet.state(cluster, move.workload.ref)) is not None
+    }
 
 
 def _meet_floor(
