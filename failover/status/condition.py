@@ -21,7 +21,7 @@ class Condition:
     """One finding, explained in `sentence`, with the `commands` to run next.
 
     `shown` says where `failover status` lists it. `rank` is its priority for the headline, which uses the short `summary`.
-    `since` is None if the start is unknown. For an outage, `doing` says what is being done about it.
+    `since` is None if the start is unknown. For an outage or a move, `doing` says what is being done about it.
     """
 
     code: str

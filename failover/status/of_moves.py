@@ -72,14 +72,16 @@ def failback_conditions(status: Status, now: float) -> Iterator[Condition]:
             continue
         serves = "serves again" if _has_recovered(status, domain) else "is healthy"
         rebuilt = rebuilt_note(status, move["clusters"])
+        by_itself = "" if planned or rebuilt else _early_return_note(status, move)
         yield Condition.of(
             "drained" if planned else "returned",
             domain,
             sentence=f"{summary}; {failback} brings {', '.join(move['applications'])} back{stops}{rebuilt and '.'}{rebuilt}"
             if planned
-            else f"{back.pop(domain, f'{summary}, and {serves}')}.{rebuilt or _early_return_note(status, move)} To move traffic back to {name}:",
+            else f"{back.pop(domain, f'{summary}, and {serves}')}.{rebuilt or by_itself} To move traffic back to {name}:",
             since=move["since"],
             commands=(f"failover failback {domain}",),
+            doing=by_itself.strip(),
             move=summary,
         )
     for domain, sentence in back.items():

@@ -215,16 +215,15 @@ def _last_run_error(status: Status, outage: OutagePlace) -> str:
 
 def _pre_scaling_clause(status: Status, outage: OutagePlace) -> str:
     """Returns a clause about pre-scaling, such as `; 4 replacement replicas are being prepared elsewhere`, or ""."""
-    number = sum(
-        row["replicas"]
+    rows = [
+        row
         for row in status.get("preparations", ())
         if row["domain"] == outage.domain or row["domain"].removeprefix("cluster/") in outage.clusters
-    )
-    return (
-        f"; {number} replacement replica{' is' if number == 1 else 's are'} being prepared elsewhere"
-        if number
-        else ""
-    )
+    ]
+    if not (number := sum(row["replicas"] for row in rows)):
+        return ""
+    state = "ready" if all(row["ready"] >= row["replicas"] for row in rows) else "being prepared"
+    return f"; {number} replacement replica{' is' if number == 1 else 's are'} {state} elsewhere"
 
 
 def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Condition]:

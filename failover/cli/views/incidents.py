@@ -18,13 +18,19 @@ def write_incidents(rows: Sequence[IncidentRow], now: str, *, wide: bool) -> Non
             one["id"],
             wording.dated(one["began_at"]),
             "ended" if one["ended_at"] else "open",
-            "" if (seconds := failing_s(one, now)) is None else f"about {wording.duration(seconds)}",
+            _failing_span(one, now),
             "; ".join(cause["summary"] for cause in distinct_causes(one)),
         ]
         for one in rows
     ]
     headings = ["INCIDENT", "BEGAN (UTC)", "STATE", "REQUESTS FAILED", "CAUSES"]
     render.table(headings, table, optional=["BEGAN (UTC)"], wide=wide)
+
+
+def _failing_span(row: IncidentRow, now: str) -> str:
+    if (seconds := failing_s(row, now)) is None:
+        return ""
+    return f"{'on and off for' if row['relapses'] else 'about'} {wording.duration(seconds)}"
 
 
 def write_incident_report(made: IncidentReport, objectives: Sequence[ObjectiveResult], *, wide: bool) -> None:

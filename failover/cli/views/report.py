@@ -44,8 +44,9 @@ def write_report(
         render.paragraph(early_dns_note(made["suspended_before_s"]))
     render.line()
     replicas, records = made["replicas"], made["records"]
+    gone = "to move" if made["run_kind"] in ("drain", "failback") else "lost"
     render.paragraph(
-        f"replicas: {replicas['lost']} lost, {replicas['replaced']} requested elsewhere, {replicas['ready']} ready"
+        f"replicas: {replicas['lost']} {gone}, {replicas['replaced']} requested elsewhere, {replicas['ready']} ready"
     )
     render.paragraph(f"DNS record sets: {records['changed']} changed, {records['verified']} read back")
     for text in (*made["missing"], *made["not_asked"]):

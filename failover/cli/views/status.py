@@ -115,7 +115,8 @@ def _headlines(
             Coloured(f"Last known: {word}: {sentence}", Colour.YELLOW),
         ]
     if began := _failing_since(status, conditions):
-        sentence += f" Began {age(began)} ago."
+        again = _failing_again_since(status, began)
+        sentence += f" Began {age(began)} ago{f', and again {age(again)} ago' if again else ''}."
     return [Coloured(f"{word}: {sentence}", headline_colour(word, conditions))]
 
 
@@ -125,6 +126,19 @@ def _failing_since(status: Status, conditions: Sequence[Condition]) -> str | Non
     failures = [one["since"] for row in status["applications"] for one in row.get("failures", ())]
     failures += (one.since for one in conditions if one.code == NO_WRITER and one.since)
     return min(starts or failures, key=seconds_of, default=None)
+
+
+def _failing_again_since(status: Status, began: str) -> str | None:
+    """The start of the present failures, if clients were served in between."""
+    if not any(one["hurts"] and one.get("relapses") for one in status.get("incidents", ())):
+        return None
+    starts = [
+        row.get("failing_since") or one["since"]
+        for row in status["applications"]
+        for one in row.get("failures", ())
+    ]
+    again = min(starts, key=seconds_of, default=began)
+    return again if seconds_of(again) - seconds_of(began) >= 1 else None
 
 
 def _fleet_line(status: Status) -> str:

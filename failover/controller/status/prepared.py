@@ -15,10 +15,11 @@ from failover.status import document
 def preparation_rows(
     history: RunHistory, prepared: Spares, world: ObservedFleet
 ) -> list[document.PreparationRow]:
-    """Returns a row per domain. An application's replicas count for the domain of its latest pre-scaling."""
+    """Returns a row per domain. An application's replicas count for the domain of its latest pre-scaling, unless they lie in it."""
     rows: dict[str, document.PreparationRow] = {}
     for (cluster, workload), spare in prepared.items():
-        domain = str(history.preparations[spare.application][-1].plan.domain)
+        plans = [run.plan for run in history.preparations[spare.application]]
+        domain = str(next((one for one in reversed(plans) if cluster not in one.sources), plans[-1]).domain)
         row = rows.setdefault(domain, {"domain": domain, "replicas": 0, "ready": 0})
         row["replicas"] += spare.replicas
         row["ready"] += max(0, min(world.ready_at(cluster, workload) or 0, spare.after) - spare.before)

@@ -71,13 +71,12 @@ def cached_places(
     policy: Policy, runs: Iterable[Run], now: datetime
 ) -> frozenset[tuple[ApplicationName, ClusterName]]:
     """The clusters that a run has taken out of an application's DNS names less than the old TTL ago."""
-    oldest, removed = now - CACHED_MAX, set[tuple[str, str, str]]()
-    for step, _ in cached_removals((run for run in runs if (run.closed_at or now) >= oldest), now):
-        for change in step.changes:
-            gone = set(change.before.answered if change.before else ()) - set(change.after.answered)
-            removed.update(
-                (*change.after.key, canonical_value(change.after.record_type, one)) for one in gone
-            )
+    oldest = now - CACHED_MAX
+    removed = {
+        (*one.after.key, canonical_value(one.after.record_type, value))
+        for one in cached_removals((run for run in runs if (run.closed_at or now) >= oldest), now)
+        for value in one.values
+    }
     if not removed:
         return frozenset()
     values = published_values(policy.fleet.clusters)

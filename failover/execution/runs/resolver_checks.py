@@ -34,6 +34,16 @@ class ResolverQuery:
     until: datetime
 
 
+@value_type
+class CachedRemoval:
+    """Values that the record set `after` has lost, and that resolvers may hold `until` the old TTL ends."""
+
+    zone: ZoneName
+    after: RecordSet
+    values: frozenset[str]
+    until: datetime
+
+
 def due_resolver_queries(
     runs: Iterable[Run], zones: Iterable[Zone], now: datetime
 ) -> tuple[ResolverQuery, ...]:
@@ -69,26 +79,41 @@ def due_resolver_queries(
 
 def old_answers_until(runs: Iterable[Run], zone: ZoneName, now: datetime) -> datetime | None:
     """Until when resolvers may still give clients addresses that a run has taken out of this zone; None if no longer."""
-    return max((end for step, end in cached_removals(runs, now) if step.zone == zone), default=None)
+    return max((one.until for one in cached_removals(runs, now) if one.zone == zone), default=None)
 
 
-def cached_removals(runs: Iterable[Run], now: datetime) -> Iterator[tuple[ChangeRecordsStep, datetime]]:
-    """The steps that have removed addresses which resolvers may still hold, each with the end of the old TTL."""
-    for run in runs:
-        for _, step in _sent_record_steps(run):
-            progress = run.steps[step.id]
-            if progress.state is not StepState.INTENDED and _removes(step):
-                end = progress.since + timedelta(seconds=_old_ttl_s(step))
-                if end > now:
-                    yield step, end
+def cached_removals(runs: Iterable[Run], now: datetime) -> Iterator[CachedRemoval]:
+    """The values that have left DNS less than the old TTL ago.
 
-
-def _removes(step: ChangeRecordsStep) -> bool:
-    """Whether resolvers got values before the change that they no longer get."""
-    return any(
-        change.before is not None and set(change.before.answered) - set(change.after.answered)
-        for change in step.changes
-    )
+    A move that takes over a suspension lists the suspended values as its own removals. Their TTL runs from the suspension.
+    """
+    landed = [
+        (run.steps[step.id].since, run, step)
+        for one in runs
+        for run, step in _sent_record_steps(one)
+        if run.steps[step.id].state is not StepState.INTENDED
+    ]
+    recent = {
+        (step.zone, step.application)
+        for at, _, step in landed
+        if (now - at).total_seconds() < _old_ttl_s(step)
+    }
+    suspended = dict[tuple[ZoneName, str, str], set[str]]()
+    for at, run, step in sorted(landed, key=lambda one: one[0]):
+        until = at + timedelta(seconds=_old_ttl_s(step))
+        for change in step.changes if (step.zone, step.application) in recent else ():
+            out = suspended.setdefault((step.zone, *change.after.key), set())
+            removed = set(change.before.answered if change.before else ()) - set(change.after.answered)
+            out.difference_update(change.after.answered)
+            if run.plan.addresses:
+                out.update(removed)
+            else:
+                removed, taken_over = removed - out, removed & out
+                out.difference_update(taken_over)
+            if removed and until > now:
+                yield CachedRemoval(
+                    zone=step.zone, after=change.after, values=frozenset(removed), until=until
+                )
 
 
 def _sent_record_steps(run: Run) -> Iterator[tuple[Run, ChangeRecordsStep]]:
