@@ -8,7 +8,9 @@ from pathlib import Path
 
 from failover.cli import exit_codes as exits
 from failover.lab import faults
+from failover.model import api
 from tests.etcd.test_standbys import acting
+from tests.remote.laptops import ask
 from tests.teams.company import TEAMS, Company, running_company
 
 
@@ -37,6 +39,24 @@ def wait_for(condition: Callable[[], bool]) -> None:
 def runs_have_ended(company: Company) -> bool:
     output = company.viewer.start("status", "-o", "json").communicate()[0]
     return output.startswith("{") and all(run["state"] != "running" for run in json.loads(output)["runs"])
+
+
+def test_standby_controllers_know_which_revision_is_deployed(tmp_path: Path) -> None:
+    with running_company(tmp_path, etcd=True) as company:
+        shop, team = company.shop, company.teams["alpha"]
+
+        def statuses(port: int) -> list[str]:
+            answer = ask(shop, team.token, api.APP_HISTORY, {"application": "alpha"}, port=port)[1]
+            return [row["status"] for row in answer["results"]]
+
+        def deploy(number: int, expected: list[str]) -> None:
+            company.write_release("alpha", number)
+            team.run("app deploy --yes")
+            assert company.running("alpha") == ({f"alpha:{number}"}, 3)
+            wait_for(lambda: all(statuses(site.listen) == expected for site in shop.lab.lab.sites))
+
+        deploy(1, ["deployed"])
+        deploy(2, ["", "deployed"])
 
 
 def test_nothing_of_one_team_is_changed_or_lost_by_another(tmp_path: Path) -> None:
@@ -72,7 +92,7 @@ def test_nothing_of_one_team_is_changed_or_lost_by_another(tmp_path: Path) -> No
         for number in range(8, 11):
             ship_at_once(company, number)
         for name, count in (("alpha", 11), ("beta", 10)):
-            history = json.loads(company.teams[name].run(f"app history {name} -o json"))
+            history = company.teams[name].data(f"app history {name}")
             assert [(row["number"], row["by"]) for row in history] == [
                 (n + 1, f"{name}-ci") for n in range(count)
             ]

@@ -27,14 +27,14 @@ class Laptop:
         self.file.touch(mode=0o600)
         self.file.write_text(yaml.safe_dump(data))
 
-    def start(self, *arguments: str) -> subprocess.Popen[str]:
+    def start(self, *arguments: str, stderr: int = subprocess.STDOUT) -> subprocess.Popen[str]:
         return subprocess.Popen(
             [sys.executable, "-m", "failover", *arguments],
             cwd=self.folder,
             env={**os.environ, "FAILOVER_CONFIG": str(self.file), "COLUMNS": "400"},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
+            stderr=stderr,
             text=True,
         )
 
@@ -44,6 +44,13 @@ class Laptop:
         shown = process.communicate(timeout=200)[0]
         assert (process.returncode, "Traceback" in shown) == (code, False), f"{line}\n{shown}"
         return shown
+
+    def data(self, line: str) -> Any:
+        """The command's JSON, without its messages, such as that a standby controller has answered."""
+        process = self.start(*line.split(), "-o", "json", stderr=subprocess.PIPE)
+        output, messages = process.communicate(timeout=200)
+        assert process.returncode == 0, f"{line}\n{messages}"
+        return json.loads(output)
 
 
 def connection_to(shop: Shop, port: int = 0) -> http.client.HTTPSConnection:

@@ -14,6 +14,7 @@ from failover.controller.policies.stored_teams import StoredPush, TeamRevision, 
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.controller.state.policy_impact import policy_impact_of
+from failover.controller.state.releases import Deployed, Releases
 from failover.controller.state.secret_bodies import body_of
 from failover.model import api
 from failover.model.codec import DecodeError, from_plain, to_plain
@@ -52,17 +53,25 @@ class TeamCommands:
         name, last = request.application, await self._last_push(request.application)
         if not last.history and all(known.name != name for known in self._context.policy.applications):
             raise UsageError(f"the policy has no application {name!r}")
-        states = self._revision_states(ApplicationName(name), last)
+        states = await self._revision_states(ApplicationName(name), last)
         return {"results": [to_plain(row) | {"status": states.get(row.number, "")} for row in last.history]}
 
-    def _revision_states(self, name: ApplicationName, last: StoredPush) -> dict[int, str]:
+    async def _last_deploy(self, name: ApplicationName) -> Deployed | None:
+        """A standby controller reads the store, because only the leader keeps its own record of deploys current."""
+        context, releases = self._context, self._context.releases
+        if not context.leadership.acting(context.now()):
+            releases = Releases()
+            await releases.load(context.ports.store, [name])
+        return releases.not_deleted().get(name)
+
+    async def _revision_states(self, name: ApplicationName, last: StoredPush) -> dict[int, str]:
         """Returns the status of the revision that was deployed last, and of all later ones."""
         releases, states = self._context.releases, dict[int, str]()
-        deployed, wanted = releases.not_deleted().get(name), releases.wanted.get(name)
+        deployed, wanted = await self._last_deploy(name), releases.wanted.get(name)
         for revision in reversed(last.history):
             present = wanted.version if wanted and last.push and revision.number == last.number else ""
             if deployed and deployed.release.version in (revision.version, present):
-                unproven = (name, deployed.release.version) in releases.unproven
+                unproven = (name, deployed.release.version) in releases.failed
                 return states | {revision.number: "rollout incomplete" if unproven else "deployed"}
             states[revision.number] = "not deployed"
         return {last.number: "not deployed"}

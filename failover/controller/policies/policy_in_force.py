@@ -79,7 +79,8 @@ class ActivePolicy:
 
     async def load_releases(self) -> None:
         """Load what was deployed and deleted. Another leader may have changed it."""
-        await self._context.releases.load(self._context.ports.store, self._context.policy.applications)
+        names = [one.name for one in self._context.policy.applications]
+        await self._context.releases.load(self._context.ports.store, names)
         self._merge_releases()
 
     def _merge_releases(self) -> None:

@@ -87,14 +87,14 @@ class Releases:
     _offered: dict[str, str] = field(default_factory=dict)
     """Bodies of pushed Secrets, by digest, as clients have sent them."""
 
-    async def load(self, store: Store, applications: Iterable[Application]) -> None:
+    async def load(self, store: Store, applications: Iterable[ApplicationName]) -> None:
         """Read what was deployed and deleted before, and the key of the digests if there is one."""
         await self.deletions.load(store)
         found = await store.get(DIGEST_KEY)
         if found is not None:
             self.use_key(str(json.loads(found[1])))
         for application in applications:
-            saved = await store.get(f"{RELEASE_KEY}{application.name}")
+            saved = await store.get(f"{RELEASE_KEY}{application}")
             if saved is not None:
                 self.note_deployed(deployed_of(saved[1]))
 
