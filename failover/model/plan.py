@@ -450,8 +450,12 @@ def _database_in_hash(move: DatabaseMove | None) -> dict[str, object]:
     return {"database": (move.source, move.target, move.way)} if move else {}
 
 
+AWAITS_FAILBACK = "awaits-failback"
+"""The rule of a placement whose cluster keeps its replicas, but stays out of DNS until its failback."""
+
+
 def clusters_relied_on(plan: Plan, application: ApplicationName) -> frozenset[ClusterName]:
-    """Clusters that served when the plan was made, and that carry replicas of the application after it."""
+    """Clusters that served when the plan was made, and that carry replicas for the application's clients after it."""
     return frozenset(
         row.cluster
         for part in plan.applications
@@ -460,4 +464,5 @@ def clusters_relied_on(plan: Plan, application: ApplicationName) -> frozenset[Cl
         and row.cluster in plan.served
         and row.cluster not in plan.sources
         and row.after > 0
+        and row.rule != AWAITS_FAILBACK
     )

@@ -11,7 +11,7 @@ from failover.execution.guards.harm_rules import RECOVERED_READY_SHARE
 from failover.model.ids import RegionName, VantageName
 from failover.model.members import BaselineWeight, Member, Routing
 from failover.model.observation import Outcome
-from failover.model.plan import Plan, RunKind
+from failover.model.plan import Plan, RunKind, clusters_relied_on
 from failover.model.policy import Mode, OnShortage, VantageEntry
 from failover.model.records import RecordChange
 from failover.model.verdict import SignalState, VerdictKind, Vote, VoteView
@@ -215,7 +215,10 @@ def test_a_recovered_cluster_that_would_need_headroom_returns_only_while_the_oth
     del stage.kinds[NORTH]
     assert stage.table()[WEST] == (18,)
     stage.ready[WEST, ref()] = ready
-    assert published(stage.plan(RunKind.EVACUATION, EAST)) == expected
+    plan = stage.plan(RunKind.EVACUATION, EAST)
+    assert published(plan) == expected
+    relied_on = clusters_relied_on(plan, plan.applications[0].application)
+    assert relied_on == set(expected), "without clients, north still awaits its own failback"
 
 
 @pytest.mark.parametrize(("primary", "refused"), [(OK, False), (REFUSED, True)])

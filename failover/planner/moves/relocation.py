@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 from failover.model.ids import ClusterName
 from failover.model.owned_names import no_dns_warning
-from failover.model.plan import ApplicationPlan, Placement, RunKind
+from failover.model.plan import AWAITS_FAILBACK, ApplicationPlan, Placement, RunKind
 from failover.model.policy import Application, OnShortage, WorkloadRef, Writers
 from failover.model.reasons import KEEPS_WRITER, STARTS_EMPTY, Refusal
 from failover.model.steps import ScaleStep, Step
@@ -32,6 +32,7 @@ from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import Move, move_of
 from failover.planner.records.record_changes import Traffic
 from failover.planner.steps.builder import ApplicationSteps
+from failover.planner.together.groups import published_in
 
 LeastReplicas = Mapping[WorkloadRef, Mapping[ClusterName, int]]
 
@@ -88,7 +89,7 @@ def plan_relocation(
     if left_out is None:
         notes += (*_warnings(fleet, application, moving), *order.notes(), *new_nodes_note(new_nodes))
         notes += (*_warn_without_dns(fleet, application, steps), *_writers_kept(fleet, moves))
-    placements = tuple(placement for move in moves for placement in move.placements)
+    placements = _placement_rows(fleet, application, moves, traffic)
     part = ApplicationPlan(
         application=application.name,
         mode=application.mode,
@@ -474,6 +475,24 @@ def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...
             "replicas will run in addition to those in the other clusters"
         )
     return tuple(notes)
+
+
+def _placement_rows(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic
+) -> tuple[Placement, ...]:
+    """Return the rows of all moves. Replicas that run on in a cluster without clients are marked, so that it still counts as away."""
+    rows = tuple(row for move in moves for row in move.placements)
+    away = {name for name, of in fleet.snapshot.away if of == application.name} - fleet.sources
+    if not (away and application.dns):
+        return rows
+    away -= published_in(fleet, application, traffic.changes)
+    reason = "keeps its replicas, but gets no clients until its failback"
+    return tuple(
+        replace(row, rule=AWAITS_FAILBACK, reason=reason, would_change="")
+        if row.cluster in away and row.after == row.before > 0
+        else row
+        for row in rows
+    )
 
 
 def _with_sources(
