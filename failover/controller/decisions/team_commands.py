@@ -57,7 +57,7 @@ class TeamCommands:
         return {"results": [to_plain(row) | {"status": states.get(row.number, "")} for row in last.history]}
 
     async def _last_deploy(self, name: ApplicationName) -> Deployed | None:
-        """A standby controller reads the store, because only the leader keeps its own record of deploys current."""
+        """Returns the application's last deploy. A standby controller reads the store, because its memory may be outdated."""
         context, releases = self._context, self._context.releases
         if not context.leadership.acting(context.now()):
             releases = Releases()

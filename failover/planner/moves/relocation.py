@@ -480,7 +480,10 @@ def _warnings(fleet: FleetView, application: Application, moves: tuple[Move, ...
 def _placement_rows(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic
 ) -> tuple[Placement, ...]:
-    """Return the rows of all moves. Replicas that run on in a cluster without clients are marked, so that it still counts as away."""
+    """Return the rows of all moves, and mark those of clusters that await their failback and stay out of DNS.
+
+    Without the mark, such a cluster would count as used again, and another cluster's failback would publish it.
+    """
     rows = tuple(row for move in moves for row in move.placements)
     away = {name for name, of in fleet.snapshot.away if of == application.name} - fleet.sources
     if not (away and application.dns):
