@@ -34,14 +34,16 @@ help: # list the targets
 
 install: $(STAMP) ## create .venv with pinned, hashed packages and the project itself
 
+# The lock is complete, so pip resolves nothing. An old pip would look for the newest release of a package that is needed with an extra.
 $(STAMP): pyproject.toml constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed (set PYTHON=...)"; exit 1; }
 	@$(PYTHON) -c 'import ensurepip, venv' 2>/dev/null || { \
 	  if [ "$$(id -u)" = 0 ]; then echo "installing python3-venv"; apt-get update -q && apt-get install -y -q python3-venv; \
 	  else echo "python3-venv is missing: apt-get install python3-venv"; exit 1; fi; }
 	$(BIN)/python -m pip --version >/dev/null 2>&1 || $(PYTHON) -m venv --clear $(VENV)
-	$(BIN)/python -m pip install --quiet --no-compile --require-hashes -r constraints.txt
+	$(BIN)/python -m pip install --quiet --no-compile --no-deps --require-hashes -r constraints.txt
 	PYTHONWARNINGS=ignore::UserWarning $(BIN)/python -m pip install --quiet --no-deps --no-build-isolation -e .
+	$(BIN)/python -m pip check
 	@touch $(STAMP)
 
 image: ## the container image as an OCI layout in build/image, without a container engine (IMAGE=NAME:TAG)

@@ -37,6 +37,6 @@ def install() -> None:
     place = folder()
     place.parent.mkdir(parents=True, exist_ok=True)
     subprocess.run([sys.executable, "-m", "venv", "--clear", place], check=True, timeout=INSTALL_TIMEOUT_S)
-    command = [place / "bin" / "python", "-m", "pip", "install", "--quiet", "--require-hashes"]
+    command = [place / "bin" / "python", "-m", "pip", "install", "--quiet", "--no-deps", "--require-hashes"]
     subprocess.run([*command, "-r", REQUIREMENTS], check=True, timeout=INSTALL_TIMEOUT_S)
     (place / "installed").touch()

@@ -26,7 +26,7 @@ def install() -> None:
     """Raises subprocess.SubprocessError or OSError."""
     shutil.rmtree(packages(), ignore_errors=True)
     command = [sys.executable, "-m", "pip", "install", "--quiet", "--root-user-action", "ignore"]
-    arguments = ["--require-hashes", "--target", str(packages()), "-r", str(REQUIREMENTS)]
+    arguments = ["--no-deps", "--require-hashes", "--target", str(packages()), "-r", str(REQUIREMENTS)]
     subprocess.run([*command, *arguments], check=True, timeout=INSTALL_TIMEOUT_S)
     (packages() / "installed").touch()
 
