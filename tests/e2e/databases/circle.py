@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from typing import Any
 
+from failover.status.suggested_commands import suggest_commands
 from tests.e2e.databases import images, operators
 from tests.e2e.databases.service import Service, Write
 from tests.e2e.databases.topologies import FIRST, MEMBERS, SECOND, Topology
@@ -118,5 +119,14 @@ def rejoin_as_offered(service: Service) -> None:
 
 
 def fail_back_as_offered(fleet: Fleet) -> None:
+    """Until the region has been stable, `status` says "Only from" and a time before the command."""
     _, command = offered(fleet, "failover failback ")
+
+    def may_run_now() -> bool:
+        done = fleet.laptop.attempt("failover status -o json")
+        if done.returncode != 0:
+            return False
+        return not suggest_commands(json.loads(done.stdout), [command], time.time())[-1].unless
+
+    fleet.wait_for(f"`status` to allow `{command}`", may_run_now)
     print(fleet.laptop.type(f"{command} --yes"))
