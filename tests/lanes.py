@@ -33,9 +33,9 @@ COMPUTING = frozenset(
 """Folders whose tests neither start a lab or a server nor wait for real time."""
 SHARED = frozenset(("dnszones", "install", "kube", "servers"))
 """Folders whose tests share servers of the session: one worker takes all of them, and starts each server once."""
-ALONE = frozenset(("cli", "federation", "real"))
+ALONE = frozenset(("cli", "federation"))
 """Folders whose tests start what they need themselves: any worker takes any of them."""
-ALONE_FILES = ("test_scenarios.py", "test_trouble.py")
+ALONE_FILES = ("test_region_loss.py", "test_scenarios.py", "test_trouble.py")
 FIRST = (
     "tests/databases/test_cloudnative_pg.py",
     "tests/crashpoints/test_one_point_of_every_kind.py",

@@ -1,5 +1,6 @@
 """What starts a lab or a server has its own lane in every suite, wherever somebody adds it."""
 
+import ast
 import re
 from pathlib import Path
 
@@ -26,6 +27,17 @@ def test_tests_that_share_servers_stay_together_and_others_go_alone() -> None:
     assert lanes.unit_of("tests/health/test_a.py::test_x") == lanes.unit_of("tests/health/test_a.py::test_y")
     assert not lanes.waits("tests/health/test_a.py::test_x")
     assert lanes.waits("tests/something_new/test_a.py::test_x")
+
+
+def test_one_worker_takes_all_of_a_file_that_runs_in_order() -> None:
+    ordered = [
+        path.relative_to(TESTS.parent)
+        for path in TESTS.rglob("test_*.py")
+        if "in order" in (ast.get_docstring(ast.parse(path.read_text())) or "").lower()
+    ]
+    assert ordered
+    divided = [one for one in ordered if lanes.unit_of(f"{one}::test_x") != lanes.unit_of(f"{one}::test_y")]
+    assert divided == [], "its tests build on each other: move it out of the folders in `lanes.ALONE`"
 
 
 def test_what_begins_first_exists() -> None:
