@@ -82,6 +82,7 @@ def test_an_installed_controller_gets_a_new_endpoint_despite_an_interruption(
     before = fleet.secret()
     assert "failover evacuate" in fleet.types(TAKE_BACK, ends=exits.REFUSED)
     fleet.types(EVACUATE)
+    fleet.until(lambda status: [run["state"] for run in status["runs"]] == ["done"], "the evacuation's end")
     assert OFFER in fleet.types(f"{STATUS} -o wide")
     fleet.place("west", "blue")  # an edit that must not be pushed
 
