@@ -124,7 +124,12 @@ def test_a_region_dies_and_recovers(browser: Browser, tmp_path: Path) -> None:
 
         shop.lab.start_controller()
         expect(approve).to_be_visible()
-        shop.until(lambda seen: not any("UNKNOWN" in one["verdict"] for one in seen["clusters"]))
+        shop.until(  # the new controller confirms the outage again before it accepts an approval
+            lambda seen: all(
+                one["confirmed"] if one["region"] == "north" else "UNKNOWN" not in one["verdict"]
+                for one in seen["clusters"]
+            )
+        )
         assert shop.failover(*command.split()[1:], "--yes").returncode == exits.DONE
         expect(page.locator("h1")).not_to_contain_text("Clients of ledger fail")
         switch(shop.lab, "region", "north", on=False)
