@@ -37,8 +37,6 @@ def with_selected(
     found: dict[ApplicationName, list[Workload]] = defaultdict(list)
     gaps: dict[ApplicationName, list[SelectionGap]] = defaultdict(list)
     for ref, claims in sorted(_claims(policy, lists, moved).items(), key=lambda pair: str(pair[0])):
-        if not (claims := [one for one in claims if not ignores(one[0], ref.name)]):
-            continue
         owner, selector = min(claims, key=lambda one: one[0].name)
         found[owner.name].append(_workload(selector, ref, by_volume=ref in single_by_volume))
         for other in sorted({one.name for one, _ in claims} - {owner.name}):
@@ -79,7 +77,8 @@ def _claims(
             for listed in {one for _, listing in _listings(selector, lists) for one in listing.workloads}:
                 ref = replace(selector.template.ref, name=listed.name)
                 stays, matches = (application.name, ref) in moved, selector.matches(dict(listed.labels))
-                if (stays or matches) and ref not in taken:
+                # An application that ignores a workload makes no claim, so a weaker claim of another can win.
+                if (stays or matches) and ref not in taken and not ignores(application, ref.name):
                     rank = (stays, matches, bool(selector.labels))
                     ranked[ref].setdefault(rank, []).append((application, selector))
     return {ref: claims[max(claims)] for ref, claims in ranked.items()}

@@ -1,5 +1,6 @@
 """Entries of `workloads` without a name: what they find, what is refused, and the permissions that they get."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -61,6 +62,21 @@ def test_a_name_wins_over_labels_and_labels_win_over_a_namespace(tmp_path: Path)
     assert [names(found, one) for one in "abc"] == [["plain"], ["both"], ["named"]]
     assert [one.name for one in found.applications if one.selection_gaps] == ["c"]
     assert found.generation == policy.generation
+
+
+@pytest.mark.parametrize("entry", [{}, labelled(tier="mail")], ids=["namespace", "labels"])
+def test_an_ignored_workload_belongs_to_another_application_that_selects_it(
+    tmp_path: Path, entry: dict[str, Any]
+) -> None:
+    policy = loaded(tmp_path, a=[labelled(team="a")], b=[entry])
+    applications = tuple(
+        replace(application, ignored_workloads=("mail*",)) if application.name == A else application
+        for application in policy.applications
+    )
+    there = listing(front={"team": "a"}, mailer={"team": "a", "tier": "mail"})
+    selected = with_selected(replace(policy, applications=applications), {EAST: (there,)})
+    assert [names(selected, name) for name in "ab"] == [["front"], ["mailer"]]
+    assert not any(application.selection_gaps for application in selected.applications)
 
 
 @pytest.mark.parametrize(
