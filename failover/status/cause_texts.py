@@ -13,6 +13,7 @@ from failover.status.of_applications import STOP_REVERTS, reverted_applications,
 from failover.status.of_cron_jobs import CRON_JOB_STRANDED
 from failover.status.of_databases import NO_WRITER
 from failover.status.of_outages import blocking_cordons
+from failover.status.of_suspensions import REPEATS
 from failover.status.service_texts import share_unit
 from failover.status.shortage_remedies import shed_note, shortage_remedy
 from failover.status.times import seconds_of
@@ -115,7 +116,9 @@ def _rows(status: Status, facts: CauseFacts) -> list[ApplicationRow]:
 def _failure_summary(status: Status, facts: CauseFacts) -> str:
     """Says whose requests fail where, and how; "" if the lead says it better."""
     lead = facts.lead
-    if lead.kind.part not in REQUESTS_FAIL or (lead.code == "suspended" and not _still_fails(status, facts)):
+    if lead.kind.part not in REQUESTS_FAIL or lead.code == REPEATS:
+        return ""
+    if lead.code == "suspended" and not _still_fails(status, facts):
         return ""
     evidence = {one["name"]: found for one in _rows(status, facts) if (found := _evidence(one, facts))}
     of_region = facts.key.startswith("region/")

@@ -9,6 +9,7 @@ from failover.status.causes import IncidentCause
 from failover.status.condition import Severity
 from failover.status.document import ApplicationRow, FailureRow, Status
 from failover.status.incident_rows import IncidentRow
+from failover.status.of_suspensions import REPEATS
 from failover.status.outages import UNFINISHED_STATES, reachable
 from failover.status.times import seconds_of
 
@@ -75,6 +76,8 @@ def _goes_on(cause: IncidentCause) -> bool:
 
 
 def _calm_needed_s(causes: Sequence[IncidentCause], hurt: Sequence[ClientFailure], status: Status) -> float:
+    if any(condition.code == REPEATS for cause in causes for condition in cause.conditions):
+        return CALM_MAX_S  # only the clients that return can show whether the fault has ended
     lost = any(
         one.lead.code in OUTAGE_CODES and one.key.startswith("region/")
         for one in causes

@@ -1,7 +1,7 @@
 """Derives the conditions about suspended addresses.
 
 A suspension only warns, once for each cluster, because it ends by itself. A person is paged when automation has nothing more to
-try: it has undone the suspension, the name may not change again, or the cluster does not recover.
+try: it has undone the suspension, the name may not change again, or the cluster does not recover or keeps relapsing.
 """
 
 from collections.abc import Iterator
@@ -17,6 +17,10 @@ from failover.status.times import seconds_of
 
 LASTING_S = 600.0
 """Longer than a restart or a rollback takes. From then on, the application lacks a cluster until somebody repairs it."""
+RELAPSES_PAGED = 2
+"""One relapse may be the tail of the same fault. The second shows a fault that suspensions hide and do not end, for example in a
+cluster that passes its checks only while it has no clients."""
+REPEATS = "suspension-repeats"
 CHANGE_LIMIT_RULE = "name-changes"
 NEEDS_REPAIR = (SuspensionWaitCause.STILL_FAILING, SuspensionWaitCause.NOT_READY)
 VERBS: dict[str, str] = {
@@ -69,6 +73,9 @@ def _pages(status: Status, place: SuspendedPlace) -> Iterator[Condition]:
         code = "suspension-limit"
         advice = "To move the clients yourself:"
         command = move_command(cluster, application)
+    elif row["state"] in VERBS and row["relapses"] >= RELAPSES_PAGED:
+        code = REPEATS
+        advice = "Clients fail each time that it returns. Find the fault, and drain the cluster until then:"
     elif (
         row["waits_for"] in NEEDS_REPAIR and seconds_of(status["at"]) - seconds_of(row["since"]) >= LASTING_S
     ):
@@ -85,4 +92,5 @@ def _pages(status: Status, place: SuspendedPlace) -> Iterator[Condition]:
         commands=(command,),
         place=f"{application} in {cluster}",
         duration=short_duration(LASTING_S),
+        count=str(row["relapses"] + 1),
     )

@@ -220,6 +220,14 @@ TABLE: Mapping[str, ConditionKind] = {
         "{place} has been suspended for over {duration}",
         part=CausePart.CLIENTS,
     ),
+    "suspension-repeats": ConditionKind(
+        PAGE,
+        Rank.FAILING,
+        TASK,
+        "address-suspended",
+        "{place} keeps failing, and has been suspended {count} times",
+        part=CausePart.CLIENTS,
+    ),
     "suspension-undone": ConditionKind(
         PAGE,
         Rank.WAITS,
