@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import TypeAlias
 
+from failover.controller.state.demand_ceilings import DemandCeilings
 from failover.controller.state.usual_replicas import UsualReplicas
 from failover.model.baseline_records import OUTSIDE
 from failover.model.baselines import WorkloadBaselines
@@ -95,6 +96,7 @@ class DemandTracker:
     def __init__(self) -> None:
         self._peaks: dict[Key, dict[datetime, int]] = {}
         self.usual = UsualReplicas()
+        self._ceilings = DemandCeilings()
         self._ready: ReadyTotals | None = None
         self._rolled_out: defaultdict[Key, list[tuple[datetime, int]]] = defaultdict(list)
 
@@ -124,16 +126,40 @@ class DemandTracker:
         if self._ready is None or not self._ready.is_about(policy, inventories, moves):
             self._ready = ReadyTotals(policy, moves)
         self._ready.count(inventories)
+        self._note_autoscaled(policy, inventories, moves, self._ready.totals, now)
         bucket, oldest = _bucket_of(now.wall), now.wall - DEMAND_WINDOW
         moved = {application for _, application in moves.away}
         for key, total in self._ready.totals.items():
             peaks = self._peaks.setdefault(key, {})
-            peaks[bucket] = max(peaks.get(bucket, 0), total)
+            peaks[bucket] = max(peaks.get(bucket, 0), self._ceilings.cap(key, total))
             for old in [start for start in peaks if start < oldest]:
                 # A shortage that lasts a day while a cluster awaits failback does not prove fewer clients.
                 count = peaks.pop(old)
                 if key[0] in moved:
                     peaks[bucket] = max(peaks[bucket], count)
+
+    def _note_autoscaled(
+        self,
+        policy: Policy,
+        inventories: Mapping[ClusterName, ClusterInventory],
+        moves: MovesAwaitingFailback,
+        ready: Mapping[Key, int],
+        now: Now,
+    ) -> None:
+        """Tells the ceilings about each autoscaled workload that is moved, or was until recently."""
+        followed = self._ceilings.moved
+        for application in policy.applications if moves.records or followed else ():
+            for workload in application.workloads:
+                key, records = (application.name, workload.ref), moves.records.get(workload.ref, {})
+                if key not in followed and not any(record.resting.autoscaled for record in records.values()):
+                    continue
+                displaced = frozenset(
+                    cluster
+                    for cluster, record in records.items()
+                    if record.limits is not None or (cluster, application.name) in moves.away
+                )
+                demand = self._uncapped_demand(application.name, workload, inventories, moves, now)
+                self._ceilings.note(key, displaced, demand, ready[key], now.wall)
 
     def demands(
         self,
@@ -161,9 +187,21 @@ class DemandTracker:
         moves: MovesAwaitingFailback,
         now: Now,
     ) -> int:
-        """Returns one workload's demand: its peak ready count, capped at the replicas that the fleet is asked to run now.
+        """Returns one workload's demand, without replicas that its autoscalers have yet to remove after a move."""
+        demand = self._uncapped_demand(application, workload, inventories, moves, now)
+        return self._ceilings.cap((application, workload.ref), demand)
 
-        While the inventory of one of its clusters is missing, that cap is unknown and does not apply.
+    def _uncapped_demand(
+        self,
+        application: ApplicationName,
+        workload: Workload,
+        inventories: Mapping[ClusterName, ClusterInventory],
+        moves: MovesAwaitingFailback,
+        now: Now,
+    ) -> int:
+        """Returns the peak ready count, at most the replicas that the fleet is asked to run now.
+
+        While the inventory of one of its clusters is missing, that limit is unknown and does not apply.
         """
         if late := late_demand(application, workload, inventories, moves, now):
             return late
@@ -201,11 +239,12 @@ class DemandTracker:
             [name, ref.object_kind, ref.namespace, ref.name, {k.isoformat(): v for k, v in peaks.items()}]
             for (name, ref), peaks in self._peaks.items()
         ]
-        return peaks_rows + self.usual.dump()
+        return peaks_rows + self.usual.dump() + self._ceilings.dump()
 
     def restore(self, data: Collection[Sequence[object]]) -> None:
         """The inverse of `dump`; data that does not fit is ignored (demand then grows from what is seen)."""
         self.usual.restore(data)
+        self._ceilings.restore(data)
         for row in data:
             name, kind, namespace, workload, peaks = row
             if not isinstance(peaks, dict):
