@@ -130,9 +130,10 @@ outages: $(STAMP) ## the shapes of real outages: how many of the avoidable faile
 kube-servers: $(STAMP) # build the real Kubernetes servers once into the cache
 	$(BIN)/python -m tests.servers.kubernetes.build
 
-schema: $(STAMP) ## write the JSON Schema of the policy documents, and the tables in docs/ that come from the code
+schema: $(STAMP) ## write the JSON Schema of the policy documents, the tables in docs/ that come from the code, and the lists of packed files
 	$(BIN)/python -m failover.policy.schema policies/failover.schema.json
 	$(BIN)/python -m tests.project.generated_docs
+	$(BIN)/python -m tests.project.packed_files
 
 lock: # pin every package anew, with hashes
 	$(BIN)/pip-compile --quiet --upgrade --extra dev --generate-hashes --allow-unsafe --strip-extras \

@@ -39,7 +39,8 @@ jobs:
       - name: Build the chart
         run: |
           micromamba create --yes --quiet --prefix "$RUNNER_TEMP/helm" --override-channels --channel conda-forge kubernetes-helm=4.2
-          "$RUNNER_TEMP/helm/bin/helm" package deploy/helm --destination dist
+          .venv/bin/failover unpack chart "$RUNNER_TEMP/chart"
+          "$RUNNER_TEMP/helm/bin/helm" package "$RUNNER_TEMP/chart" --destination dist
       - name: Write the checksums
         working-directory: dist
         run: sha256sum failover-* >SHA256SUMS

@@ -19,9 +19,7 @@ install=("$python" -m pip install --quiet --no-compile --root-user-action ignore
 "${install[@]}" --python-version 3.11 --only-binary :all: --platform "manylinux_2_28_$(uname -m)" --platform "manylinux2014_$(uname -m)" \
   --require-hashes --constraint constraints.txt --requirement "$work/requirements.txt"
 rm -rf "$work/site/bin"
-mkdir "$work/source"
-cp -rL failover pyproject.toml README.md LICENSE "$work/source"
-"${install[@]}" --no-deps --build-constraint constraints.txt "$work/source"
+"${install[@]}" --no-deps --build-constraint constraints.txt . # only the files in failover/shipped/files.txt
 rm -rf "$work/site/bin" "$work"/site/failover-*.dist-info/direct_url.json
 "$here/prune-packages.sh" "$work/site"
 printf '#!/usr/bin/python3\nfrom failover.cli.main import main\n\nmain()\n' >"$work/failover"

@@ -4,26 +4,39 @@ import json
 import os
 import shutil
 import subprocess
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from failover.model.errors import LocalFault
 from failover.model.text import one_line
-from failover.shipped import CHART
+from failover.shipped import copy_shipped
 
 RELEASE = NAMESPACE = "failover"
 TIMEOUT_S = 120
 
 
+@contextmanager
+def _chart() -> Iterator[str]:
+    """A copy of the chart. Helm stores every file of a chart's folder in the cluster, and in a clone some may be the user's."""
+    with TemporaryDirectory() as folder:
+        copy_shipped("chart", chart := Path(folder, "chart"))
+        yield str(chart)
+
+
 def render_chart(values: Mapping[str, Any]) -> str:
     """The chart's objects with these values. Raises LocalFault."""
-    return _helm("template", RELEASE, str(CHART), "--kube-version=1.34.0", "--values=-", values=values)
+    with _chart() as chart:
+        return _helm("template", RELEASE, chart, "--kube-version=1.34.0", "--values=-", values=values)
 
 
 def upgrade(kubeconfig: str, context: str, values: Mapping[str, Any]) -> None:
     """Installs or upgrades the chart without waiting for pods. Raises LocalFault."""
-    words = ("upgrade", RELEASE, str(CHART), "--install", "--reset-values", "--values=-")
-    _helm(*words, f"--kube-context={context}", kubeconfig=kubeconfig, values=values)
+    with _chart() as chart:
+        words = ("upgrade", RELEASE, chart, "--install", "--reset-values", "--values=-")
+        _helm(*words, f"--kube-context={context}", kubeconfig=kubeconfig, values=values)
 
 
 def uninstall(kubeconfig: str, context: str) -> None:

@@ -99,10 +99,8 @@ class Reader:
 
     def begins_anew(self) -> None:
         """As somebody who has a kubeconfig, and neither policies nor a state yet."""
-        self._environment |= {
-            "FAILOVER_POLICIES": str(self.folder / "policies"),
-            "FAILOVER_STATE": str(self.folder / "state"),
-        }
+        self._environment.pop("FAILOVER_POLICIES", None)
+        self._environment["FAILOVER_STATE"] = str(self.folder / "state")
 
     def takes_client_file(self, file: Path) -> None:
         """As somebody on another machine, who has nothing else."""
@@ -168,6 +166,10 @@ class Reader:
         if line in SWITCHED:
             asked = parse(line) or {}
             switch(self.shop.lab, asked["fault"], asked["target"], on=not asked["off"])
+            return 0, ""
+        if words[-2:-1] == ["cd"]:
+            subprocess.run(["bash", "-c", line], cwd=self.folder, check=True)
+            self.folder = (self.folder / words[-1]).resolve()
             return 0, ""
         if line.startswith(_NEVER_ENDS):
             self.running.append(Process(words[1], words, folder=self.folder, environment=self._environment))

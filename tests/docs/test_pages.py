@@ -2,10 +2,12 @@
 
 import json
 import re
+import shutil
 import signal
 import time
 from collections.abc import Iterator
 from contextlib import closing, suppress
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -409,10 +411,34 @@ def test_what_is_looked_up(page: str, reader: Reader) -> None:
     reader.follow(page, ends=LOOKS, again=False)
 
 
+def lines_before_the_installation() -> tuple[str, ...]:
+    lines = commands_of("docs/guides/installation.md")
+    return tuple(takewhile(lambda line: not line.startswith("failover install"), lines))
+
+
+def test_the_installation_guide_leaves_the_clone_before_it_writes_a_policy(tmp_path: Path) -> None:
+    examples = shutil.copytree(ROOT / "policies", tmp_path / "clone/policies")
+    before = sorted(examples.rglob("*"))
+    later = set(commands_of("docs/guides/installation.md")) - set(lines_before_the_installation())
+    shop = Shop(tmp_path / "lab")
+    try:
+        newcomer = Reader(shop, examples.parent)
+        newcomer.begins_anew()
+        newcomer.follow(
+            "docs/guides/installation.md",
+            names={"east west central": "north-1 south-1 west-1"},
+            shows={"failover init": "west-1 is a member"},
+            without=tuple(later),
+        )
+    finally:
+        shop.lab.stop()
+    assert (tmp_path / "fleet/policies/cluster-west-1.yaml").is_file()
+    assert sorted(examples.rglob("*")) == before
+
+
 def test_what_is_looked_up_after_an_installation(reader: Reader) -> None:
-    """The story of docs/guides/clusters.md types `init`."""
     reader.follow(
-        "docs/guides/installation.md", ends=LOOKS, again=False, without=("failover init east west central",)
+        "docs/guides/installation.md", ends=LOOKS, again=False, without=lines_before_the_installation()
     )
 
 

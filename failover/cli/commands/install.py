@@ -226,12 +226,10 @@ def unpack(
     folder: Annotated[Path, typer.Argument(metavar="DIR", help="A new folder.")],
 ) -> None:
     """Copy the Helm chart, the example policies or the systemd units out of the package."""
-    import shutil
-
-    from failover import shipped
+    from failover.shipped import copy_shipped
 
     try:
-        shutil.copytree(getattr(shipped, what.name), folder, copy_function=shutil.copyfile)
+        copy_shipped(what, folder)
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{folder} cannot be written: {error.strerror or error}") from None
     render.line(f"unpacked into {folder}: {', '.join(sorted(one.name for one in folder.iterdir()))}")

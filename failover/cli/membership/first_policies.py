@@ -115,7 +115,8 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
     if folder.exists() and any(folder.iterdir()):
         raise Stop(
             exit_codes.USAGE,
-            f"{folder} is not empty: to add a cluster to an existing fleet, run `failover join CONTEXT`",
+            f"{folder} is not empty: for a new fleet, work in an empty folder. To add a cluster to an existing "
+            "fleet, run `failover join CONTEXT`",
         )
     if len(contexts) > 1 and wanted.endpoint and not wanted.endpoint.startswith("service/"):
         raise Stop(
