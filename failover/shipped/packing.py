@@ -42,6 +42,8 @@ def _build_in_a_copy(hook: str, directory: str, config_settings: Any) -> str:
     output = Path(directory).resolve()
     with TemporaryDirectory() as copy:
         copy_listed_files(Path.cwd(), Path(copy))
+        if hook == "build_wheel":  # an installation has no setuptools, and builds nothing
+            Path(copy, FILE_LIST).with_name("packing.py").unlink()
         with chdir(copy):
             return str(getattr(build_meta, hook)(str(output), config_settings))
 

@@ -75,7 +75,7 @@ def test_a_package_has_the_files_of_the_project_and_none_of_the_user(
     assert done.returncode == 0, done.stdout
     with zipfile.ZipFile(next(clone.glob("dist/*.whl"))) as wheel:
         contents = {name: wheel.read(name) for name in wheel.namelist()}
-    expected = set(git_files("failover")) - set(LINKS.values())
+    expected = set(git_files("failover")) - {*LINKS.values(), "failover/shipped/packing.py"}
     for folder, link in LINKS.items():
         expected |= {name.replace(folder, link, 1) for name in git_files(folder)}
     assert {name for name in contents if ".dist-info/" not in name} == expected
