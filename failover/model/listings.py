@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from functools import cached_property
 
+from failover.model.codec import later
 from failover.model.values import value_type
 
 LISTED_MAX = 500
@@ -13,6 +14,8 @@ LISTED_MAX = 500
 class ListedWorkload:
     name: str
     labels: tuple[tuple[str, str], ...] = ()
+    template: str = later("")
+    """For Flagger's primary: the name of the Deployment that it copies, which is not listed, and whose `labels` these are."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -30,7 +30,8 @@ AUTOSCALERS = ("kube-controller-manager", "keda")
 RESTORE_TOOLS = ("velero",)
 GITOPS_TOOLS = ("argocd", "kustomize-controller", "helm-controller")
 """These apply their manifests by themselves."""
-DELIVERY_TOOLS = (*GITOPS_TOOLS, "helm", "terraform-provider-helm")
+DELIVERY_TOOLS = (*GITOPS_TOOLS, "helm", "terraform-provider-helm", "flagger")
+"""Flagger writes its primary's count, or its autoscaler's limits, when it promotes a release."""
 CACHE_LAG_MAX = timedelta(seconds=120)
 """No cache lags longer. An older version after this time means that the cluster's etcd was restored from a backup."""
 

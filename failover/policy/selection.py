@@ -2,6 +2,9 @@
 
 A workload is selected if it matches in any cluster of the selector's placement, however old that cluster's inventory is.
 A name wins over labels, and labels win over a whole namespace. The policy's generation stays the same.
+
+Flagger serves from a copy of a Deployment, the primary. What a policy says about the original, the template, also limits who may
+select the primary.
 """
 
 from collections import defaultdict
@@ -10,7 +13,7 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.listings import WorkloadListing
+from failover.model.listings import ListedWorkload, WorkloadListing
 from failover.model.policy import Application, Policy, SelectionGap, Workload, WorkloadRef, WorkloadSelector
 from failover.model.text import join_abbreviated
 
@@ -42,6 +45,15 @@ def with_selected(
         for other in sorted({one.name for one, _ in claims} - {owner.name}):
             sentence = f"{other} and {owner.name} both select {ref}, which moves only with {owner.name}: name it in one of them"
             gaps[other].append(SelectionGap(sentence=sentence))
+    protected = {
+        workload.ref
+        for application in policy.applications
+        for workload in application.workloads
+        if not workload.by_selector
+    }
+    protected.update(workload.ref for workloads in found.values() for workload in workloads)
+    for application in policy.applications:
+        gaps[application.name] += _flagger_gaps(application, lists, protected)
     applications = (
         _completed(one, found[one.name], [*_unlisted(one, lists), *gaps[one.name]]) if one.selectors else one
         for one in policy.applications
@@ -65,8 +77,13 @@ def _claims(
     policy: Policy, lists: _ByNamespace, moved: Collection[tuple[ApplicationName, WorkloadRef]]
 ) -> dict[WorkloadRef, list[_Claim]]:
     """The strongest claims on each workload, in the policy's order."""
-    taken = {one.ref for each in policy.applications for one in each.workloads if not one.by_selector}
-    taken |= {
+    named_by = {
+        workload.ref: application.name
+        for application in policy.applications
+        for workload in application.workloads
+        if not workload.by_selector
+    }
+    taken = named_by.keys() | {
         WorkloadRef(object_kind="StatefulSet", namespace=one.namespace, name=one.stateful_set)
         for database in policy.databases
         for one in database.members
@@ -74,14 +91,43 @@ def _claims(
     ranked: dict[WorkloadRef, dict[tuple[bool, bool, bool], list[_Claim]]] = defaultdict(dict)
     for application in policy.applications:
         for selector in application.selectors:
-            for listed in {one for _, listing in _listings(selector, lists) for one in listing.workloads}:
+            for listed in _listed(selector, lists):
                 ref = replace(selector.template.ref, name=listed.name)
                 stays, matches = (application.name, ref) in moved, selector.matches(dict(listed.labels))
+                original = replace(ref, name=listed.template or listed.name)
+                if (
+                    not (stays or matches)
+                    or ref in taken
+                    or named_by.get(original, application.name) != application.name
+                ):
+                    continue
                 # An application that ignores a workload makes no claim, so a weaker claim of another can win.
-                if (stays or matches) and ref not in taken and not ignores(application, ref.name):
+                if not (ignores(application, ref.name) or ignores(application, original.name)):
                     rank = (stays, matches, bool(selector.labels))
                     ranked[ref].setdefault(rank, []).append((application, selector))
     return {ref: claims[max(claims)] for ref, claims in ranked.items()}
+
+
+def _flagger_gaps(
+    application: Application, lists: _ByNamespace, protected: Collection[WorkloadRef]
+) -> list[SelectionGap]:
+    """One gap for each primary that the application ignores, although it covers the template, which serves nobody."""
+    sentences = set()
+    for selector in application.selectors:
+        for listed in _listed(selector, lists):
+            primary = replace(selector.template.ref, name=listed.name)
+            if not listed.template or primary in protected or not selector.matches(dict(listed.labels)):
+                continue
+            if ignores(application, listed.name) and not ignores(application, listed.template):
+                sentences.add(
+                    f"{application.name} does not protect {primary}, which serves the clients of {listed.template} under "
+                    f"Flagger; take it out of `ignoreWorkloads`, or add {listed.template} there to leave both unprotected"
+                )
+    return [SelectionGap(sentence=sentence) for sentence in sorted(sentences)]
+
+
+def _listed(selector: WorkloadSelector, lists: _ByNamespace) -> set[ListedWorkload]:
+    return {workload for _, listing in _listings(selector, lists) for workload in listing.workloads}
 
 
 def _listings(selector: WorkloadSelector, lists: _ByNamespace) -> list[tuple[ClusterName, WorkloadListing]]:

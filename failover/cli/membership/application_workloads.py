@@ -5,7 +5,7 @@ One entry selects the namespace, so that it covers later workloads too. Only wor
 
 from collections import Counter
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from failover.kube.joining.survey import SurveyedWorkload
 from failover.model.policy import WorkloadRef
@@ -43,6 +43,9 @@ def split_workloads(found: RunningWorkloads) -> tuple[dict[str, RunningWorkloads
             left_out[ref] = reasons[ref]
         elif len(places) == 1 and serving.get(ref.namespace, set()) - set(places):
             left_out[ref] = f"only in {next(iter(places))}"
+        # A policy that ignores Flagger's primary, but not its template, gets a warning.
+        if ref in left_out and (template := max(workload.template for workload in places.values())):
+            left_out[replace(ref, name=template)] = left_out[ref]
     return {name: applications[name] for name in sorted(applications)}, left_out
 
 

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from failover.kube.fence import FENCE_NAMESPACE
@@ -10,6 +10,7 @@ from failover.kube.joining.owner import OwnedCluster
 from failover.kube.permissions.granting import RBAC
 from failover.kube.workloads import scaled_objects as keda
 from failover.kube.workloads.argo_rollouts import with_template, workload_ref_of
+from failover.kube.workloads.owners import has_operator, template_of
 from failover.model.policy import WorkloadRef
 from failover.model.rbac import rules_of
 from failover.model.workload_kinds import DEFAULT_KINDS, ROLLOUT
@@ -72,6 +73,8 @@ class SurveyedWorkload:
     scales_to_zero: bool = False
     pod_labels: Mapping[str, str] = field(default_factory=dict)
     infrastructure: str = ""
+    template: str = ""
+    """For Flagger's primary: the name of the Deployment that it copies."""
 
 
 async def survey(cluster: OwnedCluster) -> list[SurveyedWorkload]:
@@ -92,6 +95,12 @@ async def survey(cluster: OwnedCluster) -> list[SurveyedWorkload]:
         if ref.is_rollout and (held := workload_ref_of(rollout)):
             holders.add(holder := WorkloadRef(object_kind=held[0], namespace=ref.namespace, name=held[1]))
             items[ref] = with_template(rollout, items[holder]) if holder in items else rollout
+    # Flagger's primary serves in place of its template, whose name and labels say whether it is infrastructure.
+    templates = {
+        ref: replace(ref, name=name) for ref, item in items.items() if (name := template_of(item["metadata"]))
+    }
+    holders.update(templates.values())
+    originals = {ref: items[template] for ref, template in templates.items() if template in items}
     of_tools = {ref.namespace for ref, item in items.items() if DELIVERY_IMAGES.fullmatch(_image(item))} - {
         "default"
     }
@@ -104,7 +113,9 @@ async def survey(cluster: OwnedCluster) -> list[SurveyedWorkload]:
             pod_labels=((item["spec"].get("template") or {}).get("metadata") or {}).get("labels") or {},
             infrastructure=DELIVERY_TOOL
             if ref.namespace in of_tools
-            else infrastructure_reason(item, controllers),
+            else infrastructure_reason(item, controllers)
+            or infrastructure_reason(originals.get(ref, item), controllers),
+            template=template_of(item["metadata"]),
         )
         for ref, item in items.items()
         if ref not in holders
@@ -117,12 +128,12 @@ def _target(autoscaler: Item) -> WorkloadRef:
 
 
 async def _scaling_to_zero(cluster: OwnedCluster, autoscalers: Sequence[Item]) -> set[WorkloadRef]:
-    """The workloads that may be stopped when idle. If ScaledObjects may not be listed, every autoscaler with an owner counts."""
+    """The workloads that may be stopped when idle. If ScaledObjects may not be listed, every autoscaler of an operator counts."""
     of_keda = await cluster.items(f"/apis/{keda.GROUP}/v1alpha1/{keda.PLURAL}")
     return {_target(one) for one in of_keda or () if keda.idles(one)} | {
         _target(one)
         for one in autoscalers
-        if one["spec"].get("minReplicas") == 0 or (of_keda is None and one["metadata"].get("ownerReferences"))
+        if one["spec"].get("minReplicas") == 0 or (of_keda is None and has_operator(one["metadata"]))
     }
 
 
@@ -142,7 +153,7 @@ def infrastructure_reason(workload: Item, controllers: frozenset[tuple[str, str]
         return "a part of the platform"
     if any(OPERATORS.fullmatch(name) for name in names):
         return "an operator"
-    if any(one.get("controller") for one in metadata.get("ownerReferences") or ()):
+    if has_operator(metadata):
         return "an operator sets its replicas"
     if (metadata["namespace"], pod.get("serviceAccountName")) in controllers:
         return "the workload has cluster-wide permissions typical of a Kubernetes controller"

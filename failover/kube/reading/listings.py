@@ -8,12 +8,12 @@ from msgspec import json
 
 from failover.kube.connection.responses import Forbidden, NoSuchPath
 from failover.kube.reading.inventory import RawObject, describe_read_error
-from failover.kube.reading.neighbours import is_standalone
+from failover.kube.reading.neighbours import protectable
 from failover.kube.reading.query_runner import ClusterQueryRunner, affects_all_requests
 from failover.kube.reading.reader import METADATA_ONLY, RAW, Reader
 from failover.kube.workloads.argo_rollouts import workload_ref_of
 from failover.kube.workloads.objects import list_path
-from failover.model.listings import LISTED_MAX, ListedWorkload, WorkloadListing
+from failover.model.listings import LISTED_MAX, WorkloadListing
 from failover.model.malformed import why_malformed
 from failover.model.policy import WorkloadRef
 from failover.model.workload_kinds import ROLLOUT
@@ -76,9 +76,9 @@ def _listing(
     try:
         holders = set(map(workload_ref_of, rollouts))
         found = [
-            ListedWorkload(name=one["name"], labels=tuple(sorted((one.get("labels") or {}).items())))
-            for one in sorted((item["metadata"] for item in items), key=lambda one: one["name"])
-            if is_standalone(one) and (ref.object_kind, one["name"]) not in holders
+            workload
+            for workload in protectable(item["metadata"] for item in items)
+            if (ref.object_kind, workload.name) not in holders
         ]
     except (KeyError, TypeError, AttributeError) as error:
         return listing(error=f"the answer cannot be read ({why_malformed(error)})")

@@ -3,14 +3,16 @@
 Workloads that do not belong in a policy's `workloads`, such as those that an operator owns, are left out.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from failover.kube.fence import APPLICATION_LABEL, FENCE_NAMESPACE
 from failover.kube.reading.reader import Reader
 from failover.kube.workloads.argo_rollouts import workload_ref_of
 from failover.kube.workloads.objects import list_path
+from failover.kube.workloads.owners import has_operator, template_of
 from failover.model.errors import Unavailable
+from failover.model.listings import ListedWorkload
 from failover.model.policy import WorkloadRef
 
 
@@ -22,7 +24,7 @@ async def sibling_workloads(
     `rollouts`: Rollouts of that namespace. A Deployment that only holds the template of one of them is left out.
     """
     try:
-        names = {one["name"] for one in await reader.read_metadata(list_path(ref)) if is_standalone(one)}
+        names = {workload.name for workload in protectable(await reader.read_metadata(list_path(ref)))}
         if rollouts and not ref.is_rollout:
             found = await reader.read_named(
                 list_path(rollouts[0]), {one.name for one in rollouts}, whole=True
@@ -35,11 +37,29 @@ async def sibling_workloads(
     return frozenset(names)
 
 
-def is_standalone(metadata: Mapping[str, Any]) -> bool:
-    """False for a child of another object, one that is being deleted, one that failover has deployed, and failover itself."""
+def protectable(listed: Iterable[Mapping[str, Any]]) -> list[ListedWorkload]:
+    """The workloads that a policy could protect, by name, from the metadata of all of one kind and namespace.
+
+    Flagger's primary takes the place of its template. It counts with the template's labels, which Flagger does not copy, and
+    only if the template would count.
+    """
+    by_name = {metadata["name"]: metadata for metadata in listed}
+    templates = set(map(template_of, by_name.values()))
+    workloads = []
+    for name, metadata in sorted(by_name.items()):
+        template = template_of(metadata)
+        original = by_name.get(template, metadata)
+        if name not in templates and _is_standalone(metadata) and _is_standalone(original):
+            labels = tuple(sorted((original.get("labels") or {}).items()))
+            workloads.append(ListedWorkload(name=name, labels=labels, template=template))
+    return workloads
+
+
+def _is_standalone(metadata: Mapping[str, Any]) -> bool:
+    """False for an operator's workload, one that is being deleted, one that failover has deployed, and failover itself."""
     labels = metadata.get("labels") or {}
     return not (
-        metadata.get("ownerReferences")
+        has_operator(metadata)
         or metadata.get("deletionTimestamp")
         or APPLICATION_LABEL in labels
         or labels.get("app.kubernetes.io/part-of") == "failover"

@@ -181,9 +181,11 @@ def _minimum_replicas(fleet: FleetView, workload: Workload, *, together: bool) -
 
 def scales_to_zero(state: WorkloadState) -> bool:
     """Whether an autoscaler such as KEDA may stop the last replica, and start one again when it is needed."""
-    return state.autoscaler is not None and (
-        not state.autoscaler.min_replicas or state.autoscaler.idles or bool(state.autoscaler.owner)
-    )
+    if (autoscaler := state.autoscaler) is None:
+        return False
+    # An owner, such as a ScaledObject that cannot be read, may scale to zero by itself. Flagger's Canary only copies limits.
+    owner_may_idle = bool(autoscaler.owner) and not autoscaler.owner.startswith("Canary ")
+    return not autoscaler.min_replicas or autoscaler.idles or owner_may_idle
 
 
 def is_selected(workload: Workload, states: Iterable[WorkloadState]) -> bool:
