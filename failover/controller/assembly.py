@@ -42,6 +42,7 @@ from failover.controller.schedule.jobs import live_problems
 from failover.controller.state.check_intake import CheckIntake
 from failover.controller.state.context import Context
 from failover.controller.state.leadership import Leadership
+from failover.controller.state.new_names import excuse_new_name
 from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.status.condition_watch import ConditionWatch
@@ -106,7 +107,8 @@ class Host:
 def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     """Build a controller with the given policy, without starting it."""
     context, pace, alone = _new_context(ports, policy), host.pace, host.alone
-    inbox, service = Inbox(CheckIntake(context).take), ServiceRows(context)
+    inbox = Inbox(CheckIntake(context).take, partial(excuse_new_name, context))
+    service = ServiceRows(context)
     fitness = Fitness(context, host.listener_causes)
     peers = Peers(context, inbox, fitness, every_s=pace.notes_every_s, on_vote=host.on_observation)
     reader, runner = JournalReader(context), Runner(context)

@@ -129,6 +129,8 @@ class CheckScope:
     """The clusters to which clients may return automatically, once enough checks have passed."""
     unlisted: frozenset[ClusterName] = frozenset()
     """The clusters of its placement that none of its DNS names lists, and that get no checks."""
+    certificate_due: frozenset[str] = frozenset()
+    """The hosts of new DNS names that have had their time to get a certificate."""
 
 
 CheckScopes = Mapping[ApplicationName, CheckScope]

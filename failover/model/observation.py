@@ -216,7 +216,7 @@ class ProbeResult:
     """Of a request by name: the cluster of the address that it went to, if that is known."""
     answer: Answer | None = later(None)
     certificate: Certificate = later(Certificate.NOT_ASKED)
-    """`answer` and `certificate` are for inferred checks. A probe reports only a certificate that it rejects."""
+    """`answer` and `certificate` are for inferred checks. A probe reports only a rejected certificate or a refused handshake."""
     error: str = later("")
     """The HTTP library's original error behind `detail`. It appears in JSON output, but not in messages."""
     status: int = later(0)

@@ -12,7 +12,7 @@ import aiohttp
 from failover.model.checks import Certificate
 from failover.model.connections import why_tls_failed
 from failover.model.errors import LocalFault
-from failover.model.observation import BLOCKING_STATUSES, Outcome, ProbeDefinition, ProbeResult
+from failover.model.observation import BLOCKING_STATUSES, Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.probe_options import NO_OPTIONS
 from failover.model.text import one_line
 from failover.model.values import replace
@@ -36,6 +36,10 @@ _LOCAL_ERRNOS = frozenset(
     }
 )
 _RESET_ERRNOS = frozenset({errno.ECONNRESET, errno.EPIPE, errno.ECONNABORTED, errno.ESHUTDOWN})
+NO_CERTIFICATE_ALERTS = ("TLSV1_UNRECOGNIZED_NAME", "TLSV1_ALERT_INTERNAL_ERROR")
+"""How nginx with `ssl_reject_handshake` and Caddy say that they have no certificate for a name."""
+_REFUSED_HANDSHAKES = (*NO_CERTIFICATE_ALERTS, "SSLV3_ALERT_HANDSHAKE_FAILURE")
+"""Some servers send only the general alert."""
 CLIENT_CERTIFICATE_STATUSES = frozenset({400, 495, 496})
 """How nginx rejects a client certificate."""
 _CLIENT_CERTIFICATE_ALERT = re.compile(
@@ -67,8 +71,12 @@ def outcome_of_error(error: BaseException) -> ProbeResult:
 def outcome_of_probe_error(definition: ProbeDefinition, error: BaseException) -> ProbeResult:
     """Like `outcome_of_error`, but a rejected client certificate is no failure, and no secret reaches the result."""
     result = outcome_of_error(error)
-    if isinstance(error, ssl.SSLCertVerificationError):
+    while_connecting = isinstance(error, aiohttp.ClientConnectorError)
+    alert = getattr(error.__cause__ if while_connecting else error, "reason", "")
+    if isinstance(error, ssl.SSLCertVerificationError) or alert in _REFUSED_HANDSHAKES:
         result = replace(result, certificate=Certificate.WRONG)
+    elif while_connecting and result.outcome is Outcome.RESET and definition.probe is ProbeKind.HTTPS:
+        result = replace(result, certificate=Certificate.UNREACHED)  # the server hung up during the handshake
     if not definition.has_secrets:
         return result
     if (definition.options or NO_OPTIONS).certificate_file:

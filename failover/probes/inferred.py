@@ -16,15 +16,13 @@ from failover.model.checks import BY_HTTPS, Answer, Certificate
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.text import one_line
 from failover.model.values import replace
-from failover.probes.classify import DETAIL_MAX, outcome_of_error
+from failover.probes.classify import DETAIL_MAX, NO_CERTIFICATE_ALERTS, outcome_of_error
 from failover.probes.redirects import why_redirect_proves_nothing
 from failover.probes.request_limits import BODY_MAX, HEADER_MAX, USER_AGENT
 from failover.probes.tls import context_for_checks, expiring_certificate
 
 BODY_WAIT_S = 1.0
 """How long to read the response body. The body is ignored, and is read only so that the server logs no aborted request."""
-NO_CERTIFICATE_ALERTS = ("TLSV1_UNRECOGNIZED_NAME", "TLSV1_ALERT_INTERNAL_ERROR")
-"""How nginx with `ssl_reject_handshake` and Caddy say that they have no certificate for a name."""
 FATAL_CERTIFICATE_ERRORS = {
     9: "the server's certificate is not yet valid",
     10: "the server's certificate has expired",

@@ -367,6 +367,8 @@ class ApplicationRow(TypedDict):
     """Automation may suspend and restore its addresses."""
     stopped: NotRequired[bool]
     """The application was deployed with `replicas: 0`. Also true during the deploys that stop and restart it."""
+    unpublished: NotRequired[bool]
+    """None of its DNS names was ever published, so it has no clients."""
     first_deploy: NotRequired[bool]
     """Its first deploy is under way, so it has served nobody yet."""
     starting: NotRequired[list[str]]

@@ -243,6 +243,8 @@ def _is_unused(status: Status, application: ApplicationRow, place: PlaceRow, run
 
     An example is a standby cluster in which somebody has started only one of the application's workloads.
     """
+    if application.get("unpublished"):
+        return True
     steering = run is not None and run["run_kind"] == "steering" and run["state"] in UNFINISHED_STATES
     return (
         place.get("published") is False

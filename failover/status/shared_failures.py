@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from failover.model.text import join_abbreviated
 from failover.model.values import replace
-from failover.status.condition import DEFAULT, Condition, Severity
+from failover.status.condition import DEFAULT, Condition, Rank, Severity
 from failover.status.document import Status
 from failover.status.outages import OutagePlace
 
@@ -38,12 +38,14 @@ def shared_failure_condition(status: Status, application: str, outages: Sequence
     doing = f"{' '.join(causes[:CAUSES_NAMED])} Moving clients between these clusters would not help."
     if any((one["application"], one["code"]) == (application, "overloaded") for one in status["refusals"]):
         doing += " They took over the traffic of a lost region, and may be overloaded."
+    unpublished = any(one["name"] == application and one.get("unpublished") for one in status["applications"])
     loss = Condition.of(
         "loss",
         application + EVERYWHERE,
         severity=DEFAULT if any(one.confirmed and not one.unused for one in outages) else Severity.WARN,
         place=application,
-        state="down in every cluster",
+        state="not published yet, and fails its probe" if unpublished else "down in every cluster",
+        rank=Rank.FAILING if unpublished else DEFAULT,
         commands=(f"failover explain {application}",),
         doing=doing,
     )

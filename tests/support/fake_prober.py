@@ -8,6 +8,7 @@ from failover.lab.fakes.resolver import InMemoryResolver
 from failover.model.checks import Answer, Certificate
 from failover.model.observation import Outcome, ProbeDefinition, ProbeResult, Signal
 from failover.model.ports import Clock
+from failover.model.values import replace
 from failover.probes.by_name import AddressedRequest
 
 RESULTS = {
@@ -34,6 +35,7 @@ class PathWorld:
     * `clients`: the same, but only requests by name get it. All probes of the cluster stay fine.
     * `answers`: by application and cluster, what an inferred check gets, also by name.
     * `application_errors`: by application and cluster, the share of requests that get a server error.
+    * `uncertified`: by host and cluster, where the ingress shows its default certificate.
     * `no_resolver`: vantages whose resolver is silent.
     """
 
@@ -45,6 +47,7 @@ class PathWorld:
     clients: dict[tuple[str, str], Outcome] = field(default_factory=dict)
     answers: dict[tuple[str, str], Answer] = field(default_factory=dict)
     application_errors: dict[tuple[str, str], float] = field(default_factory=dict)
+    uncertified: set[tuple[str, str]] = field(default_factory=set)
     no_resolver: set[str] = field(default_factory=set)
 
     def kill(self, *clusters: str, outcome: Outcome = Outcome.REFUSED) -> None:
@@ -95,6 +98,11 @@ class FakeProber:
         outcome = self._outcome(definition, dice)
         silent = outcome is Outcome.TIMEOUT
         await self._clock.sleep(definition.timeout_s if silent else self._latency_s * dice.uniform(0.5, 1.5))
+        place = (definition.server_name, definition.subject.cluster)
+        answers = outcome not in (Outcome.TIMEOUT, Outcome.REFUSED)
+        if answers and place in self._world.uncertified:
+            wrong = RESULTS[Answer.WRONG_CERTIFICATE]
+            return wrong if definition.inferred else replace(wrong, answer=None)
         if definition.inferred and outcome is Outcome.OK:
             return RESULTS[self._world.answers.get(definition.subject.key[::-1], Answer.PASSED)]
         return ProbeResult(

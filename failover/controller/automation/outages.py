@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Iterator
 from math import inf
 
 from failover.controller.state.context import Context
+from failover.controller.state.new_names import is_unpublished
 from failover.controller.state.starting import is_outside_writer_region, starting_clusters
 from failover.controller.state.stopped import stops_or_starts
 from failover.health.shared_outages import SharedOutages, may_be_chance, shared_outages
@@ -227,7 +228,8 @@ class OutageFinder:
         """Whether the application is on standby in this cluster, so that a failing probe is expected.
 
         That is so if the cluster gets none of its traffic, and runs either no replicas or only replicas next to a standby
-        database. A stopped application's probe is expected to fail too, and so is the probe during a first deploy.
+        database. A stopped application's probe is expected to fail too, and so is the probe until a first deploy has
+        published a name.
         """
         policy, observed = self._context.policy, self._context.observed
         application = next((one for one in policy.applications if one.name == subject.application), None)
@@ -237,6 +239,8 @@ class OutageFinder:
             return False
         runs = any((state := seen.workload(ref)) is None or state.wanted for ref in refs)
         if (application.has_zero_replicas and not runs) or stops_or_starts(self._context, application):
+            return True
+        if is_unpublished(self._context, application):
             return True
         published = [subject.cluster] if self._is_published(application, subject.cluster) else []
         if subject.cluster in starting_clusters(self._context, application, published):

@@ -12,6 +12,7 @@ from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.step_sentences import why_pods_cannot_start
 from failover.controller.runs.version_trials import VersionTrial, should_serve
 from failover.controller.state.context import Context
+from failover.execution.runs.outcome import NEEDS_DNS_FIRST
 from failover.execution.runs.serving_wait import GIVE_UP_AFTER_S, STRAY_S, Proof
 from failover.execution.runs.step_gate import wait_began
 from failover.health.service.evidence import outage_of
@@ -21,6 +22,7 @@ from failover.model.journal import Run, StepDone, StepFailed
 from failover.model.objects import ObjectRef, Progress, Readiness, object_of
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
+from failover.model.service import FailureCause
 from failover.model.steps import WaitReadyStep
 from failover.model.text import join_abbreviated
 from failover.planner.objects.rollout import SOAK
@@ -65,6 +67,7 @@ class RolloutWaits:
         """Returns the step's result, using only reads sent at or after `since`. None while the step still waits."""
         course = self._courses.setdefault((run.id, step.id), _RolloutProgress())
         seen = dict(self._readiness_by_object(run, step, since))
+        self._context.failing_waits.pop((run.id, step.id), None)
         if unready := {place: found for place, found in seen.items() if found.blocks_deploy}:
             course.well_since, course.rolled_out_at, course.trials = None, None, {}
             ended: StepDone | StepFailed | None = self._while_rolling(run, step, course, unready)
@@ -73,6 +76,8 @@ class RolloutWaits:
             deploys = step.soak_s or run.plan.run_kind is RunKind.DEPLOY
             proofs = dict(self._proofs(step, course, seen, since)) if deploys else {}
             ended = self._once_rolled_out(run, step, course, seen, proofs)
+            if ended is None and (failure := _describe_failure(course, proofs)):
+                self._context.failing_waits[run.id, step.id] = failure
         if ended is not None:
             del self._courses[run.id, step.id]
             self._objects.forget(run, step)
@@ -82,6 +87,7 @@ class RolloutWaits:
         trials = (one for course in self._courses.values() for one in course.trials.values())
         await cancel_and_wait(*(one.request for one in trials if one.request is not None))
         self._courses.clear()
+        self._context.failing_waits.clear()
 
     def _readiness_by_object(
         self, run: Run, step: WaitReadyStep, since: float
@@ -148,7 +154,13 @@ class RolloutWaits:
         overdue = now - course.rolled_out_at >= GIVE_UP_AFTER_S and self._is_overdue(run, step, course)
         if Proof.HOPELESS not in kinds and not overdue:
             return None
-        return _failed(step, why if ":wave-" in step.id else f"{why}; `--all-at-once` deploys it anyway")
+        if ":wave-" in step.id:
+            return _failed(step, why)
+        # A cluster without clients may get its certificate only once it is published.
+        trial = course.trials.get(cluster)
+        needs_dns = trial and trial.cause is FailureCause.CERTIFICATE and Proof.HOPELESS not in kinds
+        sentence = f"{why}; `--all-at-once` deploys it anyway"
+        return _failed(step, sentence, evidence=(NEEDS_DNS_FIRST,) if needs_dns else ())
 
     def _while_rolling(
         self, run: Run, step: WaitReadyStep, course: _RolloutProgress, open_: SeenReadiness
@@ -203,14 +215,23 @@ def _describe_first(seen: SeenReadiness) -> str:
     return describe_unready(cluster, ref, found) + (f" (and {len(others)} more)" if others else "")
 
 
-def _failed(step: WaitReadyStep, sentence: str) -> StepFailed:
+def _describe_failure(course: _RolloutProgress, proofs: Proofs) -> str:
+    """The check that holds the wait up, from its first failed request on; "" if none does."""
+    for cluster, (proof, why) in sorted(proofs.items(), key=lambda item: -item[1][0]):
+        trial = course.trials.get(cluster)
+        if proof >= Proof.FAILS or (proof is Proof.AWAITED and trial and trial.cause):
+            return f"its check fails in {cluster}: {why}"
+    return ""
+
+
+def _failed(step: WaitReadyStep, sentence: str, evidence: tuple[str, ...] = ()) -> StepFailed:
     if ":wave-" in step.id:
         back = f"`failover deploy {step.application} --previous` rolls back"
         sentence += (
             "; no other cluster gets this version, and "
             f"{back}{' (`--all-at-once` deploys without this wait)' * bool(step.soak_s)}"
         )
-    return StepFailed(step=step.id, refusal=Refusal(code="not-ready", sentence=sentence))
+    return StepFailed(step=step.id, refusal=Refusal(code="not-ready", sentence=sentence, evidence=evidence))
 
 
 def _completion_note(step: WaitReadyStep, seen: SeenReadiness, proofs: Proofs) -> str:

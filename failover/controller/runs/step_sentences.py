@@ -29,6 +29,8 @@ if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
 
 def describe_blocked(step: Step, why: str) -> str:
     """Why a step may not go yet, with its application and cluster."""
+    if isinstance(step, WaitReadyStep) and (step.rollout or step.soak_s):
+        return f"{step.application}: waits for the new version to serve, but {why.replace('; ', ', ')}"
     place = f" in {step.cluster}" if isinstance(step, ScaleStep | ObjectStep) else ""
     return f"{step.application}{place}: blocked: {why}"
 

@@ -6,7 +6,7 @@ check, which `failover` derives by itself.
 """
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable
 
 from failover.controller.runs.fresh_reads import FreshReads
 from failover.controller.state.context import Context
@@ -38,6 +38,7 @@ PAUSE_S = 0.5
 """The pause of a worker whose step is held back."""
 
 COMPARED_MAX = 3
+SendProbe = Callable[[ProbeDefinition], Awaitable[ProbeResult]]
 
 
 @value_type
@@ -135,13 +136,16 @@ class TargetChecks:
         return [self._context.observed.ready_at(cluster, ref) for ref in application.workloads_at(cluster)]
 
 
-async def check_now(context: Context, application: ApplicationName, cluster: ClusterName) -> CheckFinding:
+async def check_now(
+    context: Context, application: ApplicationName, cluster: ClusterName, send: SendProbe | None = None
+) -> CheckFinding:
     """Checks an application in one cluster from the controller, at once: a run does so before it sends clients there.
 
-    Sends the application's probe or its inferred check once, also to a cluster that is not in DNS yet.
+    Sends the application's probe or its inferred check once, also to a cluster that is not in DNS yet. `send` replaces the
+    plain request to that cluster.
     """
     definitions, checks = context.checks_at(application, cluster), context.checks
-    asked = await _send(context, definitions)
+    asked = await _send(send or context.ports.prober.probe, definitions)
     if any(
         one.inferred
         and result.outcome is not Outcome.LOCAL
@@ -151,7 +155,8 @@ async def check_now(context: Context, application: ApplicationName, cluster: Clu
         # A 404 fails only while another cluster passes, and a command without a controller has heard no vantage.
         others = sorted(checks.duty(application).serving - {cluster})[:COMPARED_MAX]
         for one, result in await _send(
-            context, (one for other in others for one in context.checks_at(application, other))
+            context.ports.prober.probe,
+            (one for other in others for one in context.checks_at(application, other)),
         ):
             checks.judge_own(one, result)
     found = worst_of([checks.judge_own(one, result) for one, result in asked])
@@ -161,7 +166,7 @@ async def check_now(context: Context, application: ApplicationName, cluster: Clu
 
 
 async def _send(
-    context: Context, definitions: Iterable[ProbeDefinition]
+    send: SendProbe, definitions: Iterable[ProbeDefinition]
 ) -> list[tuple[ProbeDefinition, ProbeResult]]:
     chosen = list(definitions)
-    return list(zip(chosen, await asyncio.gather(*map(context.ports.prober.probe, chosen)), strict=True))
+    return list(zip(chosen, await asyncio.gather(*map(send, chosen)), strict=True))

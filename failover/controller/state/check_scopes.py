@@ -8,6 +8,7 @@ from collections.abc import Collection
 from itertools import islice
 
 from failover.controller.state.context import Context
+from failover.controller.state.new_names import overdue_hosts
 from failover.controller.state.stopped import stops_or_starts
 from failover.controller.status.published import published_clusters
 from failover.model.checks import CheckScope
@@ -42,7 +43,12 @@ class ScopeFinder:
                     policy, history.written, observed.zones, history.written_before(context.started_at)
                 ),
             )
-        inputs = (history, policy, knative, starting, self._published, workloads)
+        due = {
+            one.name: overdue_hosts(context, one)
+            for one in policy.applications
+            if one.name in history.first_publications
+        }
+        inputs = (history, policy, knative, starting, self._published, workloads, due)
         if inputs != self._inputs:
             self._scopes = {
                 one.name: _check_scope(
@@ -53,6 +59,8 @@ class ScopeFinder:
                 )
                 for one in policy.applications
             }
+            for name, hosts in due.items():
+                self._scopes[name] = replace(self._scopes[name], certificate_due=hosts)
         self._inputs = inputs  # even if equal: the same objects compare faster
         return self._scopes
 

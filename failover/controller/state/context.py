@@ -117,6 +117,8 @@ class Context:
     strain: dict[ApplicationPlace, StrainGauge] = field(default_factory=lambda: defaultdict(StrainGauge))
     suspension_waits: Mapping[ApplicationPlace, SuspensionWait] = field(default_factory=dict)
     blocked_steps: BlockedSteps = field(default_factory=BlockedSteps)
+    failing_waits: dict[tuple[RunId, StepId], str] = field(default_factory=dict)
+    """The check that fails, for each step that waits for a version to serve."""
     notices: Notices = field(default_factory=Notices)
     name_samples: NameSamples = field(default_factory=NameSamples)
     kept_counts: KeptCounts = field(default_factory=KeptCounts)
@@ -414,7 +416,7 @@ class Context:
 
     def blocked_reasons(self) -> dict[tuple[RunId, StepId], str]:
         """Why steps are blocked now, by run and step; for `status`."""
-        return {
+        return self.failing_waits | {
             (run.id, step): answer.reason.sentence
             for run in self.open_runs()
             if (blocked := self.blocked_steps.of(run.id))

@@ -55,13 +55,15 @@ class Inbox:
     """Collects probe results with their time of arrival, and the time of each cluster's latest heartbeat.
 
     `on_request` is called with each result about an endpoint, and with the reason why its vantage fails its network check, if any.
-    Of these results, only those of regular probes also join the queue.
+    Of these results, only those of regular probes also join the queue. `interpret` may first change a result's meaning.
     """
 
     def __init__(
-        self, on_request: Callable[[Observation, str], None] = lambda request, suspect: None
+        self,
+        on_request: Callable[[Observation, str], None] = lambda request, suspect: None,
+        interpret: Callable[[Observation], Observation] = lambda observation: observation,
     ) -> None:
-        self._on_request = on_request
+        self._on_request, self._interpret = on_request, interpret
         self._own_suspect = ""
         self._received: dict[VantageName, deque[Received]] = defaultdict(lambda: deque(maxlen=INBOX_MAX))
         self._reports: dict[VantageName, VantageReport] = {}
@@ -137,6 +139,7 @@ class Inbox:
         return received, reports
 
     def _append(self, observation: Observation, now: Now, suspect: str) -> None:
+        observation = self._interpret(observation)
         self.warnings.take(observation, now.mono)
         if observation.signal is not Signal.CONTROL_PLANE:
             self._on_request(observation, suspect)

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from failover.controller.state.context import Context
+from failover.controller.state.new_names import is_unpublished
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.starting import is_first_deploy, starting_clusters
 from failover.controller.status.addresses import dead_address_rows
@@ -399,6 +400,7 @@ def _application_rows(
             "intended": desired.get(item.name),
             "adaptive": why_not_adaptive(item, single_writers) is None,
             "stopped": comparison.is_stopped(item),
+            "unpublished": is_unpublished(context, item),
             "first_deploy": is_first_deploy(context, item),
             "starting": sorted(
                 {

@@ -31,6 +31,7 @@ from failover.execution.runs.displaced import (
     written_records,
 )
 from failover.execution.runs.external_changes import ScaleChanges
+from failover.execution.runs.first_publications import Publications, first_publications
 from failover.execution.runs.interrupted_deploys import InterruptedDeploy, interrupted_deploys
 from failover.execution.runs.proven_versions import proving_runs
 from failover.model.baseline_records import BaselineRecordMap
@@ -172,6 +173,10 @@ class RunHistory:
     @cached_property
     def written(self) -> tuple[RecordSet, ...]:
         return written_records(self.runs)
+
+    @cached_property
+    def first_publications(self) -> Publications:
+        return first_publications(self.runs, self.policy)
 
     def written_before(self, at: datetime) -> frozenset[tuple[str, str]]:
         """The keys of the `written` record sets that no run has written since `at`."""

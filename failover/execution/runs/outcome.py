@@ -35,6 +35,8 @@ from failover.model.values import replace, value_type
 
 PENDING_CODE, UNPLACED = "owed", "unplaced"
 """Shortfall codes that belong to no guard: pending in a cluster, and replicas that fit nowhere."""
+NEEDS_DNS_FIRST = "certificate=awaited"
+"""The evidence of a deploy's wait that failed for the certificate of a cluster without clients."""
 BEST_EFFORT = (RunKind.REBALANCE, RunKind.PREPARATION)
 """These runs move what they can, and guarantee no final state."""
 NOT_ASKED_OF_AUTOMATION = ("mode", "busy", "no-writer")
@@ -448,6 +450,9 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     ):  # its refusal says where the writer has to stop
         remedy, named = "choose the one cluster in which the single-writer workload should run", []
     concerned = [one.application for one in missing if not named or one.code == first.code]
+    failures = [refusal for _, refusal in _root_failures(run)] if run is not None else []
+    if first.code == "not-ready" and failures and all(NEEDS_DNS_FIRST in one.evidence for one in failures):
+        remedy, named = "accept that clients fail there until the certificate is issued", ["soak"]
     names = dict.fromkeys(concerned if all(concerned) else (part.application for part in plan.applications))
     rules = dict.fromkeys((*(rule for rule in plan.overrides if rule not in ONE_TIME_OVERRIDES), *named))
     options = [*override_options(plan.run_kind, rules), *(["--previous"] * (plan.previous and run is None))]

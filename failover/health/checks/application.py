@@ -71,6 +71,7 @@ class ApplicationChecks:
     ) -> None:
         """Updates the checks that the fleet's `vantages` send. An answer that takes longer than `slow_ms` fails."""
         self.duty, self._vantages, self._slow_ms = duty, max(1, min(VANTAGES_MIN, vantages)), slow_ms
+        self.passes.certificate_due |= duty.certificate_due
         self._sent = SentChecks(duty, definitions, has_probe=self.has_probe)
         self._series = {key: one for key, one in self._series.items() if self._sent.is_relevant(key)}
         self._failing.intersection_update(self._series)

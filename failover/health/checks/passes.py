@@ -43,6 +43,8 @@ class Passes:
         self.ever: dict[tuple[str, ClusterName], Certificate] = {}
         self.latest: dict[tuple[str, ClusterName], tuple[float, Certificate]] = {}
         self.fresh_s = 0.0
+        self.certificate_due: set[str] = set()
+        """The hosts for which a wrong certificate fails although none has passed yet. They stay, so that time alone ends no page."""
 
     def interpret(
         self, key: CheckKey, definition: ProbeDefinition, result: CheckResult, now_mono: float
@@ -58,6 +60,9 @@ class Passes:
             return False if proves else None
         if _is_vantage_fault(result):
             return None
+        # Only a request through DNS shows what clients get: a proxy in front of the clusters may hold the certificate.
+        if key.by_name and key.host in self.certificate_due and result.answer is Answer.WRONG_CERTIFICATE:
+            return False
         answer, before = answer_of(result), self.ever.get((key.host, key.cluster))
         # A proxy in front of the clusters may answer `/` in its own way.
         by_proxy = key.cluster == NO_CLUSTER and before is None

@@ -48,12 +48,13 @@ class TrafficDuty(Enum):
 @value_type
 class AfterPlan:
     """A plan's effects. `replicas`: the counts afterwards. `returning`: clusters that fail back. `renewed`: clusters that get the
-    desired version.
+    desired version. `tried`: clusters that the run itself checks before it publishes them, so their earlier probes do not count.
     """
 
     replicas: ReplicaCounts = field(default_factory=dict)
     returning: Collection[ClusterName] = ()
     renewed: Collection[ClusterName] = ()
+    tried: Collection[ClusterName] = ()
 
 
 NO_PLAN = AfterPlan()
@@ -157,6 +158,7 @@ def _duty(
         for count, state in _counts_and_states(fleet, application, cluster, running, outlook).values()
     )
     starts |= fleet.gets_writer(application, cluster)  # its probe may fail on a copy
+    starts |= cluster in outlook.tried
     own = fleet.application_verdicts.get((cluster, application.name))
     if own is not None and own.kind.no_longer_serves and not starts:
         return TrafficDuty.AWAY if away else TrafficDuty.EITHER

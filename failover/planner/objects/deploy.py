@@ -43,6 +43,7 @@ from failover.planner.objects.other_autoscalers import LEFTOVER, kept_by_autosca
 from failover.planner.objects.promotion import UNPROMOTED, held_until_promoted
 from failover.planner.objects.replica_steps import grow_steps, shrink_steps, wait_for_grown, watched_in
 from failover.planner.objects.rollout import (
+    SOAK,
     can_disrupt,
     closing_waits,
     describe_waves,
@@ -54,6 +55,7 @@ from failover.planner.objects.rollout import (
 from failover.planner.objects.webhook_workloads import link_webhook_waits
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.records.ramp import Ramp, plan_ramp, ramp_steps
+from failover.planner.records.record_changes import current_set
 from failover.planner.steps.builder import ApplicationSteps, Builder, ids
 from failover.planner.together.groups import groups_of
 
@@ -144,7 +146,7 @@ def _plan_application(
         notes += _pending_notes(reading, found)
         rows += found
     names = _plan_dns_changes(
-        fleet, application, divisions, [name for name in readable if name not in holds], rows
+        fleet, application, release, divisions, [name for name in readable if name not in holds], rows
     )
     steps, told = _steps(fleet, application, release, readings, divisions, work, holds, names)
     notes += (*names.notes, *(refusal.sentence for refusal in names.held_back))
@@ -184,6 +186,7 @@ def _plan_application(
 def _plan_dns_changes(
     fleet: FleetView,
     application: Application,
+    release: Release,
     divisions: Sequence[ReplicaDivision],
     reached: Sequence[ClusterName],
     rows: Sequence[ObjectRow],
@@ -204,7 +207,12 @@ def _plan_dns_changes(
         for name in reached
         if name in rolling or (name, application.name) in fleet.snapshot.other_versions
     ]
-    duties = duties_of(fleet, application, AfterPlan(replicas=after, renewed=renewed))
+    # After a deploy that stopped before DNS, the probes cannot pass while the certificate waits for the name.
+    retries = (application.name, release.version) in fleet.snapshot.unproven
+    creates = any(name.zone in fleet.zones and current_set(fleet, name) is None for name in application.dns)
+    forced = retries and SOAK in fleet.request.overrides
+    tried = (reached if retries else rolling) if creates or forced else ()
+    duties = duties_of(fleet, application, AfterPlan(replicas=after, renewed=renewed, tried=tried))
     emptied = {
         name for item in divisions for name, count in item.after.items() if item.before[name] and not count
     }
