@@ -36,7 +36,15 @@ class Notifier:
     applications: tuple[str, ...] = ()
     otherwise: str = ""
     heartbeat_s: float = 0.0
-    routes_by_code: bool = later(False)
+    routes_by_code: bool | None = later(None)
+    """None if the policy does not say."""
+
+    @property
+    def may_route_by_code(self) -> bool:
+        """Whether pages with different codes may reach different people. A webhook's receiver is unknown, so it may."""
+        if self.routes_by_code is None and self.type is NotifierType.WEBHOOK:
+            return True
+        return bool(self.routes_by_code) or self.type is NotifierType.ALERTMANAGER
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, repr=False)

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 
 from failover.model.codec import digest
-from failover.model.notifier import MessageEvent, Notifier, NotifierType
+from failover.model.notifier import MessageEvent, Notifier
 from failover.model.values import replace, value_type
 from failover.paging.alert import EVENT_CODES, INCIDENT, PagingAlert
 from failover.status.times import seconds_of
@@ -158,11 +158,7 @@ def was_asked_already(outbox: Outbox, notifier: Notifier, alert: PagingAlert) ->
 
     If a receiver routes by code, the two pages may reach different people.
     """
-    if (
-        alert.code not in WRITER_CODES
-        or notifier.routes_by_code
-        or notifier.type is NotifierType.ALERTMANAGER
-    ):
+    if alert.code not in WRITER_CODES or notifier.may_route_by_code:
         return False
     return any(
         one.topic.commands == alert.commands[:1] != ("failover status",)

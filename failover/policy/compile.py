@@ -509,7 +509,7 @@ def compile_notifier(item: Parsed) -> Notifier:
         applications=tuple(spec.applications),
         otherwise=spec.otherwise or "",
         heartbeat_s=spec.heartbeat or 0.0,
-        routes_by_code=spec.routes_by_code,
+        routes_by_code=spec.routes_by_code if "routes_by_code" in spec.model_fields_set else None,
     )
 
 

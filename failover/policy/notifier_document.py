@@ -42,7 +42,8 @@ class NotifierSpec(Document):
     routes_by_code: bool = Field(
         False,
         description="The receiver filters or routes by `code`, so it gets `no-writer` and `writer-stranded` even if "
-        "the region's page has the same command. `alertmanager` always gets them.",
+        "the region's page has the same command. A `webhook` gets them unless you write `false`, and "
+        "`alertmanager` always does.",
     )
     otherwise: Name | None = Field(
         None,

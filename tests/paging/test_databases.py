@@ -33,13 +33,15 @@ def test_a_lost_writer_pages_with_the_time_and_the_command_and_is_resolved_by_th
         await fleet.until(lambda: not is_open(fleet, "no-writer/orders"), seconds=60, step=1.0)
         assert fleet.receivers.pages("pager") == [INCIDENT, "no-writer/orders"]
         assert fleet.receivers.pages("manager") == [INCIDENT, "no-writer/orders"]
-        assert fleet.receivers.pages("hook") == [INCIDENT]
+        assert fleet.receivers.pages("hook") == [INCIDENT, "no-writer/orders"]
+        assert fleet.receivers.pages("one-team") == [INCIDENT]
 
     told(
         story,
         ROUTER,
         Notifier(name="manager", type=NotifierType.ALERTMANAGER),
         Notifier(name="hook", type=NotifierType.WEBHOOK),
+        Notifier(name="one-team", type=NotifierType.WEBHOOK, routes_by_code=False),
     )
 
 

@@ -51,3 +51,21 @@ def test_files_and_filters_that_would_lose_pages_are_warned_of(policies: Path) -
         "the whole fleet",
     ):
         assert words in said
+
+
+@pytest.mark.parametrize(
+    ("spec", "routes"),
+    [
+        (HOOK, True),
+        (HOOK | {"routesByCode": False}, False),
+        (HOOK | {"type": "slack"}, False),
+        (HOOK | {"type": "slack", "routesByCode": True}, True),
+        (HOOK | {"type": "alertmanager", "routesByCode": False}, True),
+    ],
+)
+def test_a_webhook_routes_by_code_unless_it_says_otherwise(
+    policies: Path, spec: dict[str, object], routes: bool
+) -> None:
+    write_notifiers(policies, a=spec)
+    (notifier,) = load(policies).policy.notifiers
+    assert notifier.may_route_by_code is routes
