@@ -21,7 +21,7 @@ from aiohttp.abc import AbstractResolver, ResolveResult
 from failover.model.errors import LocalFault, OutcomeUnknown, Unavailable
 from failover.model.notifier import Message, Notifier, NotifierEndpoint, NotifierType
 from failover.model.ports import Clock
-from failover.notifiers.by_apprise import open_service, send_by_apprise
+from failover.notifiers.by_apprise import parse_services, send_by_apprise
 from failover.paging.requests import REQUESTS, PagerRequest, ReceiverAnswer, require_accepted
 from failover.policy.certificates import read_certificates
 from failover.policy.endpoints import read_endpoint
@@ -65,7 +65,7 @@ class NetworkSender:
         """Check that the notifier's files are usable, without sending anything. Return a warning, or "" if there is none."""
         endpoint, warning = await in_thread(partial(read_endpoint, notifier))
         if notifier.type is NotifierType.APPRISE:
-            await in_thread(partial(open_service, endpoint.url))
+            await in_thread(partial(parse_services, endpoint.url))
         elif endpoint.url.startswith("https"):
             await in_thread(partial(read_certificates, notifier.ca_file))
         return warning

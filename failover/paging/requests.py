@@ -54,11 +54,17 @@ def _is_url(text: str) -> bool:
     return text.startswith(("http://", "https://"))
 
 
+def pager_key(message: Message) -> str:
+    """The message's key, shortened to PagerDuty's limit. A hash keeps long keys distinct."""
+    key = message.key.encode()
+    if len(key) <= PAGERDUTY_KEY_MAX:
+        return message.key
+    return f"{key[:200].decode(errors='ignore')}/{hashlib.sha256(key).hexdigest()[:32]}"
+
+
 def pagerduty(message: Message, endpoint: NotifierEndpoint, now: datetime) -> PagerRequest:
     """Build a request for PagerDuty's Events API v2."""
-    key = message.key
-    if len(key.encode()) > PAGERDUTY_KEY_MAX:
-        key = f"{key.encode()[:200].decode(errors='ignore')}/{hashlib.sha256(key.encode()).hexdigest()[:32]}"
+    key = pager_key(message)
     body: dict[str, Any] = {"routing_key": endpoint.secret, "dedup_key": key, "event_action": "resolve"}
     if message.event is MessageEvent.FIRING:
         links = (("Live page", message.link), ("Runbook", message.runbook))

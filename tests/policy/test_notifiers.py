@@ -8,6 +8,7 @@ import pytest
 from failover.model.errors import PolicyError
 from failover.policy import load
 from tests.notifiers.test_lab import write_notifiers
+from tests.notifiers.test_sender import private
 
 HOOK = {"type": "webhook", "url": "https://hooks.test/s3cr3t"}
 
@@ -69,3 +70,24 @@ def test_a_webhook_routes_by_code_unless_it_says_otherwise(
     write_notifiers(policies, a=spec)
     (notifier,) = load(policies).policy.notifiers
     assert notifier.may_route_by_code is routes
+
+
+@pytest.mark.parametrize(
+    ("url", "pager"),
+    [
+        ("spike://s3cr3t", "Spike.sh"),
+        ("https://api.spike.sh/v1/alerts/s3cr3t", "Spike.sh"),
+        ("mailtos://me:s3cr3t@mail.test, XMATTERS://s3cr3t@company/flow", "xMatters"),
+        ("betterstack://s3cr3t/me@mail.test", "Better Stack"),
+        ("betterstack://s3cr3t@logs.test", None),
+        ("mailtos://me:s3cr3t@mail.test", None),
+        ("opsgenie://s3cr3t", None),
+    ],
+)
+def test_a_pager_that_takes_no_key_is_warned_of_and_loads(
+    policies: Path, url: str, pager: str | None
+) -> None:
+    write_notifiers(policies, a={"type": "apprise", "urlFile": private(policies.parent / "url", url)})
+    warnings = [str(warning) for warning in load(policies).warnings if "apprise" in warning.sentence]
+    assert [pager in warning for warning in warnings] == ([True] if pager else [])
+    assert "s3cr3t" not in "".join(warnings)

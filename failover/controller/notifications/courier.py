@@ -33,7 +33,7 @@ RETRY_REJECTED_S = 300.0
 FALLBACK_AFTER_S = 30.0
 CHECK_EVERY_S = 10.0
 CHAT_NOTIFIERS = (NotifierType.SLACK, NotifierType.APPRISE)
-"""Notifier types that people read directly. They get no resolution message for one-off events (`EVENT_CODES`)."""
+"""Notifier types that people may read directly, so that a repeated message would notify them again."""
 HEARTBEAT = ("", None, MessageEvent.HEARTBEAT)
 
 
@@ -103,9 +103,10 @@ class Courier:
             self._sending = start_task(partial(self._send, HEARTBEAT, message, None), report)
 
     def _skip_one_off_resolutions(self) -> None:
+        """In a chat, an event leaves nothing open. Behind apprise may be a pager, so its sender decides for each URL."""
         name = self.notifier.name
         for thread, event in (
-            sendable_messages(self._kept.outbox, name) if self.notifier.type in CHAT_NOTIFIERS else ()
+            sendable_messages(self._kept.outbox, name) if self.notifier.type is NotifierType.SLACK else ()
         ):
             if event is MessageEvent.RESOLVED and thread.topic.code in EVENT_CODES:
                 self._kept.outbox = after_attempt(self._kept.outbox, thread, name, event)
@@ -167,7 +168,10 @@ class Courier:
         outbox = self._kept.outbox.with_trouble(notifier.name, "", context.now().wall)
         if thread is not None:
             outbox = after_attempt(outbox, thread, notifier.name, message.event)
-            if message.event is MessageEvent.RESOLVED or not self._has_fired(thread):
+            # apprise may have skipped the resolution of an event, so the log does not claim that it was sent.
+            may_be_skipped = notifier.type is NotifierType.APPRISE and message.code in EVENT_CODES
+            is_resolution = message.event is MessageEvent.RESOLVED and not may_be_skipped
+            if is_resolution or not self._has_fired(thread):
                 context.emit_event(
                     "notify.sent", f"{notifier.name}: {message.event}: {message.key}", notifier=notifier.name
                 )

@@ -1,5 +1,6 @@
 """Checks Notifier documents: the fields that each type needs, their files, and the names that they refer to."""
 
+import re
 from collections.abc import Iterator, Sequence
 from urllib.parse import urlsplit
 
@@ -14,6 +15,12 @@ from failover.policy.marked import MarkedDocument
 
 HEARTBEAT_MIN_S, HEARTBEAT_MAX_S = 1.0, 86_400.0
 SECRET_IN_URL = ("slack", "apprise")
+PAGERS_WITHOUT_KEYS = {
+    "Better Stack": r"betterstack://(?![^/?\s]*@)",  # with a user name, it is the service for logs
+    "Spike.sh": r"spike://|https://api\.spike\.sh/",
+    "xMatters": r"xmatters://|https?://[a-z0-9.-]+\.xmatters\.com\b",
+}
+"""How the Apprise URLs of these pagers begin. `notifiers/by_apprise.py` lists the pagers that take a key."""
 
 
 def check_notifiers(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) -> Iterator[Problem]:
@@ -35,6 +42,7 @@ def check_notifiers(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) 
         if not item.repaired:
             yield from _check_endpoint(item)
             yield from _check_heartbeat(item)
+            yield from _check_pager_keys(item)
         for field, text in (("urlFile", spec.url_file), ("secretFile", spec.secret_file)):
             yield from check_path(item, ("spec", field), text)
         yield from check_ca_bundle(item, ("spec",), spec, {})
@@ -99,6 +107,23 @@ def _check_endpoint(item: Parsed) -> Iterator[Problem]:
             ("spec", "caFile"),
             "is not supported for apprise, which uses the CA bundle in $REQUESTS_CA_BUNDLE: remove this field",
         )
+
+
+def _check_pager_keys(item: Parsed) -> Iterator[Problem]:
+    """Warns of pagers behind apprise that cannot tell which page a message belongs to."""
+    if item.document.spec.type != "apprise":
+        return
+    try:
+        endpoint, _ = read_endpoint(compile_notifier(item))
+    except LocalFault:  # `check_notifier_files` reports the file, unless it belongs on another machine
+        return
+    for pager, beginning in PAGERS_WITHOUT_KEYS.items():
+        if re.search(rf"(?:^|[\s,;])(?:{beginning})", endpoint.url, re.IGNORECASE):
+            sentence = (
+                f"apprise cannot pass a page's key to {pager}, so the page stays open, and its end arrives as "
+                f"another alert: resolve both by hand, or reach {pager} through a `webhook` or `alertmanager` notifier"
+            )
+            yield item.marked.problem(("spec",), sentence, warning=True)
 
 
 def _check_heartbeat(item: Parsed) -> Iterator[Problem]:
