@@ -18,6 +18,8 @@ CHANGED_NOTE = "The fault has changed since this page began, but the incident is
 UNCHECKED_NOTE = "This describes the start of the alert. It resolves unless the problem is found again."
 MORE = "(more)"
 """Ends the key of a page that stands for many with the same code."""
+SPREAD = "/spread"
+"""Ends the key of a second page about a fault that has reached another region."""
 SENTENCE_MAX, TITLE_MAX = 1500, 140
 
 

@@ -17,6 +17,7 @@ from failover.paging.alert import (
     MORE,
     RESOLVE_AFTER_MAX_S,
     RESOLVE_AFTER_S,
+    SPREAD,
     PagingAlert,
     alert_for_condition,
     as_outdated,
@@ -106,7 +107,7 @@ class IncidentPager:
             if (news := self._news(cause, told)) is not None:
                 page = self._page(cause, news)
                 if any(one.key == page.key and one.regions != page.regions for one in self._sent):
-                    page = replace(page, key=f"{page.key}/spread")
+                    page = replace(page, key=page.key + SPREAD)
                 told += [] if page.begins_after_s else [page]
                 yield page
 

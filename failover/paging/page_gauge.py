@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from failover.paging.alert import PagingAlert
+from failover.paging.alert import SPREAD, PagingAlert
 from failover.paging.incident_pages import ended_pages, incident_pages
 from failover.status.causes import IncidentCause
 from failover.status.document import Status
@@ -13,6 +13,16 @@ class PageGauge:
         self.open: dict[str, PagingAlert] = {}
         self._differs_since: dict[str, float] = {}
         """By key: since when a page has waited to begin or to end."""
+
+    def labels(self) -> list[tuple[str, str]]:
+        """The code and subject of each open page.
+
+        The page about a fault that has spread shares both with the first page. It needs labels of its own to raise an alert.
+        """
+        return [
+            (page.code, page.subject + (SPREAD if page.key.endswith(SPREAD) else ""))
+            for page in self.open.values()
+        ]
 
     def follow(self, status: Status, causes: Sequence[IncidentCause], now_mono: float) -> None:
         for key in ended_pages(status, self.open.values()):

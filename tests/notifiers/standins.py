@@ -64,7 +64,8 @@ class StandIns:
             and action in ("trigger", "acknowledge", "resolve")
         )
         if action == "trigger":
-            datetime.fromisoformat(payload["timestamp"])
+            if "timestamp" in payload:  # optional, and Alertmanager sends none
+                datetime.fromisoformat(payload["timestamp"])
             valid &= 0 < len(payload.get("summary", "")) <= 1024 and bool(payload.get("source"))
             valid &= payload.get("severity") in ("critical", "error", "warning", "info")
             valid &= all(one["href"].startswith("http") for one in event.get("links", ()))

@@ -33,7 +33,7 @@ def test_a_loss_fires_and_resolves_across_a_killed_controller(standins: StandIns
     shop = Shop(tmp_path / "lab", applications=[["shop", 1, 6, "recommend"]])
     try:
         with running_alertmanager(
-            tmp_path / "alertmanager", f"{standins.url}/from-alertmanager"
+            tmp_path / "alertmanager", webhook_configs=[{"url": f"{standins.url}/from-alertmanager"}]
         ) as alertmanager:
             key, url = (
                 private(tmp_path / "key", ROUTING_KEY),

@@ -1,6 +1,9 @@
 """The metric `failover_page`, from which the shipped alert `FailoverPage` takes its labels."""
 
 from failover.lab.virtual import run_virtual
+from failover.model.values import replace
+from failover.paging.alert import SPREAD, PagingAlert
+from failover.paging.page_gauge import PageGauge
 from failover.telemetry import MetricsSink
 from tests.dashboard.fleets import WatchedFleet
 from tests.support.policies import policy
@@ -22,3 +25,12 @@ def test_a_lost_region_has_the_code_incident() -> None:
         await fleet.stop()
 
     run_virtual(story())
+
+
+def test_a_fault_that_spreads_has_a_series_of_its_own() -> None:
+    first = PagingAlert(
+        key="clients-fail/shop", code="clients-fail", subject="shop", severity="page", title=""
+    )
+    gauge = PageGauge()
+    gauge.open = {page.key: page for page in (first, replace(first, key=first.key + SPREAD))}
+    assert gauge.labels() == [("clients-fail", "shop"), ("clients-fail", "shop/spread")]

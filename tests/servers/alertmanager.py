@@ -1,6 +1,7 @@
 """A real Alertmanager on loopback, without gossip."""
 
 import json
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -8,9 +9,13 @@ from pathlib import Path
 from typing import Any
 from urllib.request import urlopen
 
+import yaml
+
 from failover.lab.free_ports import free_ports
 
 from .process import Process, kill_all, wait_until
+
+GUIDE = Path(__file__).parents[2] / "docs/guides/notifications.md"
 
 
 def find_alertmanager() -> str | None:
@@ -23,13 +28,22 @@ def active_alerts(url: str) -> list[dict[str, Any]]:
         return list(json.load(answer))
 
 
+def from_the_manual(key: str) -> dict[str, Any]:
+    """The YAML block of the guide to notifications that begins with this key."""
+    (block,) = re.findall(rf"```yaml\n( *{key}:.*?)```", GUIDE.read_text(), re.DOTALL)
+    return dict(yaml.safe_load(block))
+
+
 @contextmanager
-def running_alertmanager(folder: Path, webhook: str) -> Iterator[str]:
-    """Yields its URL. It passes each alert and each resolution on to `webhook`."""
+def running_alertmanager(folder: Path, **pager: list[dict[str, Any]]) -> Iterator[str]:
+    """Yields its URL. It has the manual's route under kube-prometheus-stack's default route. `pager`: the receiver's fields."""
     folder.mkdir(parents=True)
-    route = {"receiver": "test", "group_by": ["key"], "group_wait": "0s", "group_interval": "1s"}
-    receiver = {"name": "test", "webhook_configs": [{"url": webhook, "send_resolved": True}]}
-    (folder / "config.yaml").write_text(json.dumps({"route": route, "receivers": [receiver]}))
+    route = {"receiver": "null", "group_by": ["namespace"], "group_wait": "30s", "group_interval": "5m"}
+    config = {
+        "route": route | from_the_manual("route")["route"],
+        "receivers": [{"name": "null"}, {"name": "pager", **pager}],
+    }
+    (folder / "config.yaml").write_text(json.dumps(config))
     address = f"127.0.0.1:{free_ports(1)[0]}"
     options = (
         "--config.file=config.yaml",

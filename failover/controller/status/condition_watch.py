@@ -145,7 +145,7 @@ class ConditionWatch:
         figures = (
             ("acting:", str(int(acting))),
             ("leader_known:", str(int(self._knows_leader()))),
-            *((f"page:{one.code}/{one.subject}", "1") for one in self.pages.open.values()),
+            *((f"page:{code}/{subject}", "1") for code, subject in self.pages.labels()),
             *((f"verdict:{one['name']}", one["verdict"]) for one in status["clusters"]),
             *((f"volume:{name}", f"{one.share:.3f}") for name, one in volumes_of(status).items()),
             *((f"quota:{name}", f"{one.share:.3f}") for name, one in quotas_of(status).items()),
