@@ -64,7 +64,7 @@ def parse_services(urls: str) -> list[AppriseSettings]:
     # apprise logs what it rejects, and masks the secrets only in URLs, not in settings.
     if not Apprise().add(urls):
         raise LocalFault("apprise does not understand the URL")
-    return [url_to_dict(url) for url in parse_urls(urls)]
+    return [url_to_dict(url) for url in parse_urls(urls)]  # type: ignore[no-untyped-call]
 
 
 def _open_services(services: list[AppriseSettings]) -> Any:
