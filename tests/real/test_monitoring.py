@@ -20,13 +20,19 @@ from failover.notifiers.sender import NetworkSender
 from failover.rendering.releases import render_chart
 from failover.shipped import CHART
 from failover.telemetry import MetricsSink
-from tests.notifiers.standins import ROUTING_KEY, StandIns
+from tests.notifiers.standins import ROUTING_KEY, StandIns, running_standins
 from tests.notifiers.test_sender import MESSAGE
 from tests.servers.alertmanager import from_the_manual, running_alertmanager
 from tests.servers.process import Process, kill_all, wait_until
 
 PROMPT_S = 28.0
 """Less than Alertmanager's default `group_wait` and `group_interval`."""
+
+
+@pytest.fixture
+def standins() -> Iterator[StandIns]:
+    with running_standins() as receivers:
+        yield receivers
 
 
 @pytest.fixture
