@@ -35,6 +35,7 @@ LONG = (
     "differential/",
     "disasters/test_disasters.py::test_the_command_reports_a_story",
     "real/test_keda.py",
+    "real/test_keda_idling.py",
     "real/test_region_loss.py::test_a_region_is_lost_and_its_replicas_and_records_move[SIGSTOP]",
     "real/test_rollouts_and_cron_jobs.py",
     "docs/",

@@ -212,7 +212,8 @@ class Controller:
                 await self.persistence.publish()
 
     async def settle_holds(self) -> None:
-        """Correct the replica holds once, as a command without a controller does before it ends."""
+        """Correct the replica holds and forced activations once, as a command without a controller does before it ends."""
+        await self.runner.activations.settle()
         if self.runner.holds.clusters():
             await self._baselines.read_unread()
             await self.runner.holds.settle(self._baselines.has_read)
@@ -401,6 +402,7 @@ class Controller:
         if self._due("baselines", COPY_EVERY_S, now):
             self._baselines.keep_up()
             self.runner.holds.keep_up(self._baselines.has_read)
+            self.runner.activations.keep_up()
         if self._due("drift", DRIFT_EVERY_S, now):
             self._drift.check()
         timing = context.policy.fleet.timing

@@ -41,7 +41,7 @@ from failover.kube.workloads.claims import Claims
 from failover.kube.workloads.cron_jobs import CronJobs
 from failover.kube.workloads.objects import object_path, path_of_autoscaler, selector_text, workload_state
 from failover.kube.workloads.scale_bodies import conditional_scale_patch, scaled_event, state_after_scale
-from failover.kube.workloads.scaled_objects import pause_patch
+from failover.kube.workloads.scaled_objects import Item, Notes, activation_notes, notes_before_scaling
 from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
 from failover.model.cron_jobs import CronJobState
@@ -292,7 +292,10 @@ class KubeCluster:
         if change.field is ScaleField.AUTOSCALER_MIN:
             self._scaled_uids.pop(change.workload, None)
             return await self._scale_autoscaler(permit, change)
-        await self._pause_keda_at_zero(permit, change)
+        notes_for = partial(notes_before_scaling, before=change.before, after=change.after)
+        await self._annotate_scaled_object(
+            permit, change.cluster_uid, self._seen.get(change.workload), notes_for
+        )
         path = f"{object_path(change.workload)}/scale?fieldManager={permit.field_manager}"
         if uid := self._uid_if_just_created(change.workload):
             # Refused if another number stands there. The request below then finds out whose it is.
@@ -312,16 +315,20 @@ class KubeCluster:
                 if not version:
                     raise
 
-    async def _pause_keda_at_zero(self, permit: Permit, change: ScaleChange) -> None:
-        seen = self._seen.get(change.workload)
-        if (
-            seen is not None
-            and seen.autoscaler is not None
-            and seen.autoscaler.name.startswith(SCALED_OBJECT)
-        ):
-            path = path_of_autoscaler(change.workload.namespace, seen.autoscaler.name)
-            if patch := pause_patch(await self._transport.get(path), change.after):
-                await self.direct.patch(permit, change.cluster_uid, path, patch)
+    async def force_activation(self, permit: Permit, uid: str, state: WorkloadState, *, forced: bool) -> None:
+        await self._annotate_scaled_object(permit, uid, state, partial(activation_notes, forced=forced))
+
+    async def _annotate_scaled_object(
+        self, permit: Permit, uid: str, state: WorkloadState | None, notes_for: Callable[[Item], Notes]
+    ) -> None:
+        """Changes the annotations of the workload's ScaledObject, if it has one."""
+        if state is None or state.autoscaler is None or not state.autoscaler.name.startswith(SCALED_OBJECT):
+            return
+        path = path_of_autoscaler(state.ref.namespace, state.autoscaler.name)
+        item = await self._transport.get(path)
+        if notes := notes_for(item):
+            metadata = {"resourceVersion": item["metadata"]["resourceVersion"], "annotations": notes}
+            await self.direct.patch(permit, uid, path, {"metadata": metadata})
 
     async def restart(self, permit: Permit, change: RestartChange) -> None:
         """Replace the pods as `kubectl rollout restart` does. A Rollout's template stays, since a change of it begins a canary."""
@@ -381,7 +388,11 @@ class KubeCluster:
         limits = {least: change.after}
         if change.autoscaler_max is not None:
             limits[most] = change.autoscaler_max
-        body = {"metadata": {"resourceVersion": change.resource_version}, "spec": limits}
+        metadata: dict[str, Any] = {"resourceVersion": change.resource_version}
+        raises_keda = change.autoscaler.startswith(SCALED_OBJECT) and change.after > change.before
+        if raises_keda and (notes := activation_notes(await self._transport.get(path), forced=True)):
+            metadata["annotations"] = notes
+        body = {"metadata": metadata, "spec": limits}
         answer = await self._send(
             permit, "PATCH", f"{path}?fieldManager={permit.field_manager}", body, content_type=MERGE
         )

@@ -1,6 +1,11 @@
 """The names of an autoscaler and of its limits, which differ for KEDA's ScaledObject."""
 
 SCALED_OBJECT = "scaledobject/"
+KEDA = "KEDA"
+"""Named in place of a field manager: the API server records none for a count of 0."""
+IDLING_REMEDY = (
+    "Use KEDA 2.18 or later, or replace the ScaledObject's `idleReplicaCount` with `minReplicaCount: 0`"
+)
 
 
 def autoscaler_text(namespace: str, name: str) -> str:

@@ -26,6 +26,7 @@ from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
 
 __all__ = [
+    "Activation",
     "Autoscaler",
     "ClusterInventory",
     "Demand",
@@ -37,6 +38,16 @@ __all__ = [
     "WorkloadState",
     "replicas_that_fit",
 ]
+
+
+class Activation(StrEnum):
+    """What keeps a workload running whose ScaledObject has `idleReplicaCount`, which overrules the minimum."""
+
+    NEEDLESS = "needless"
+    """The autoscaler has no such setting, or its owner has forced the activation."""
+    BY_TRIGGERS = "by-triggers"
+    FORCED = "forced"
+    """failover has set KEDA's annotation `force-activation`."""
 
 
 @value_type
@@ -57,6 +68,9 @@ class Autoscaler:
     """The delivery tool, such as Argo CD, that would revert a change of `minReplicas`."""
     idles: bool = later(False)
     """Without load, the autoscaler scales to zero regardless of its minimum."""
+    activation: Activation = later(Activation.NEEDLESS)
+    activation_obstacle: str = later("")
+    """Why a forced activation would not keep the workload running, and the remedy; "" if no reason is known."""
     utilisation: float | None = later(None, compare=False)
     """The CPU that the pods use, as a share of their requests. None unless the autoscaler measures it."""
 

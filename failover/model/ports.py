@@ -268,6 +268,10 @@ class Cluster(Protocol):
         """
         ...
 
+    async def force_activation(self, permit: Permit, uid: str, state: WorkloadState, *, forced: bool) -> None:
+        """Keep KEDA from idling the workload, or end that. `scale` does so itself for a scale-up, and for a stop."""
+        ...
+
     async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
         """A Kubernetes Event on the touched object; best effort."""
         ...

@@ -8,6 +8,7 @@ They cover replica problems, missed `survives` objectives, and drift from the de
 import re
 from collections.abc import Iterator
 
+from failover.model.autoscaler_names import IDLING_REMEDY, KEDA
 from failover.model.owned_names import no_dns_warning
 from failover.model.schedule import CHECKS
 from failover.model.text import counted
@@ -222,7 +223,8 @@ def reverted_scale_conditions(status: Status, found: list[OutagePlace]) -> Itera
         sentence, task = text, bool(needed) and text is needed[0]
         if task:
             more = f" (and {len(needed) - 1} more like it)" if needed[1:] else ""
-            sentence += f"{more}. The removed replicas replaced those lost in the outage. {remedy}"
+            advice = f"{IDLING_REMEDY}." if text.startswith(f"{KEDA} ") else remedy
+            sentence += f"{more}. The removed replicas replaced those lost in the outage. {advice}"
         yield Condition.of(
             "set-back",
             f"{cluster['name']}/{number}",

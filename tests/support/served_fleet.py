@@ -46,7 +46,6 @@ apiVersion: failover/v1alpha1
 kind: Application
 metadata: {name: web}
 spec:
-  mode: recommend
   onShortage: partial
   manifests: web/
   namespace: shop
@@ -123,6 +122,7 @@ class ServedCluster:
             ("", one["metadata"]["name"]): one for one in DEFINITIONS
         }
         self.store.define_kinds()
+        self.has_load, self.obeys_forcing = False, True
         self._app = web.Application()
         kubelets, access = Kubelets(store=self.store), TokenTable({"all": ("admin", ALLOW_ALL_RULES)})
         unstarted = ApiServer(
@@ -187,7 +187,10 @@ class ServedCluster:
         self.store.replace(kind, after_write(change, self.get(plural, name)))
 
     async def _run_keda(self) -> None:
-        """Keeps each Deployment at its pause or between its limits. Unlike an autoscaler, KEDA starts one from 0."""
+        """Keeps each Deployment at its pause or between its limits. Unlike an autoscaler, KEDA starts one from 0.
+
+        With `idleReplicaCount`, it stops the Deployment unless the activation is forced, or the cluster `has_load`.
+        """
         while True:
             await self.store.wait()
             for item in list(self.store.select(self._kind(keda.PLURAL), "shop")):
@@ -195,7 +198,10 @@ class ServedCluster:
                 if (target := self.get("deployments", name)) is not None:
                     now = target["spec"]["replicas"]
                     within = max(spec.get("minReplicaCount", 0), min(now, spec.get("maxReplicaCount", 100)))
-                    wanted = int(item["metadata"].get("annotations", {}).get(keda.PAUSED_REPLICAS, within))
+                    notes = item["metadata"].get("annotations", {})
+                    forced = self.obeys_forcing and notes.get(keda.FORCE_ACTIVATION) == "true"
+                    active = self.has_load or forced or "idleReplicaCount" not in spec
+                    wanted = int(notes.get(keda.PAUSED_REPLICAS, within if active else 0))
                     if wanted != now:
                         self.patch("deployments", name, {"spec": {"replicas": wanted}}, "keda", "scale")
 

@@ -217,9 +217,23 @@ async def check_cluster(
 def workload_warnings(
     policy: Policy, seen: ClusterInventory, *, serves_holds: bool | None
 ) -> list[PermissionProblem]:
-    """Workloads that automation does not move because of their volumes, and those whose replicas a tool would put back."""
+    """Workloads that automation does not move because of their volumes, and those whose count a tool would overrule."""
     ignoring = policy.fleet.replicas_ignored_by
-    return [*_single_writers(policy, seen), *revert_warnings(seen, ignoring, serves_holds=serves_holds)]
+    reverts = revert_warnings(seen, ignoring, serves_holds=serves_holds)
+    return [*_single_writers(policy, seen), *reverts, *_overruled_counts(seen)]
+
+
+def _overruled_counts(seen: ClusterInventory) -> Iterator[PermissionProblem]:
+    """Yield a warning for each workload whose autoscaler would not keep the replicas that a move adds."""
+    for state in seen.workloads:
+        if state.autoscaler is not None and (why := state.unscalable or state.autoscaler.activation_obstacle):
+            yield PermissionProblem(
+                target=seen.cluster,
+                sentence=f"{state.ref} may not take over clients here: {why}",
+                warning=True,
+                cause=f"a workload may not take over clients here: {why}",
+                subject=str(state.ref),
+            )
 
 
 def _single_writers(policy: Policy, seen: ClusterInventory) -> Iterator[PermissionProblem]:

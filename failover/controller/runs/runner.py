@@ -11,6 +11,7 @@ from collections.abc import Coroutine, Sequence
 from functools import partial
 from typing import Any, assert_never
 
+from failover.controller.runs.activations import ActivationKeeper
 from failover.controller.runs.cron_job_steps import CronJobSteps
 from failover.controller.runs.fresh_reads import FreshReads
 from failover.controller.runs.object_steps import ObjectSteps
@@ -74,7 +75,7 @@ class Runner:
         self._fresh = FreshReads(context, reader)
         checks = TargetChecks(context, self._fresh)
         self._scale = ScaleSteps(context, reader, fences, checks)
-        self.holds = self._scale.holds
+        self.holds, self.activations = self._scale.holds, ActivationKeeper(context)
         self._objects = ObjectSteps(context, fences)
         self._removal = RemovalSteps(context, fences)
         self._records = RecordSteps(context, reader, checks)
@@ -103,6 +104,7 @@ class Runner:
         await cancel_and_wait(*self._drivers.values(), *self._workers.values())
         await self._scale.events.stop()
         await self.holds.stop()
+        await self.activations.stop()
         await self._waiting.stop()
         await self._fresh.stop()
         self._drivers.clear()

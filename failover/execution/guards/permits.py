@@ -109,7 +109,7 @@ def grant_baseline_copy(cluster: str, situation: GuardContext) -> Permit | Refus
 
 
 def grant_holds(cluster: str, situation: GuardContext) -> Permit | Refusal:
-    """Permits changing a cluster's replica holds. They need no intent either, because they follow from the journal."""
+    """Permits changing a cluster's replica holds and forced activations. They follow from the journal, so they need no intent."""
     return _grant_to_leader(IntentId("holds"), cluster, situation)
 
 

@@ -9,13 +9,14 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 
 from failover.execution.runs.baseline_records import last_write
-from failover.model.autoscaler_names import autoscaler_text, limit_fields
+from failover.model.autoscaler_names import KEDA, autoscaler_text, limit_fields
 from failover.model.ids import ClusterName, RunId
-from failover.model.inventory import ClusterInventory, WorkloadState
+from failover.model.inventory import Activation, ClusterInventory, WorkloadState
 from failover.model.journal import Run, StepState
 from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 from failover.model.replica_owner import (
+    AUTOSCALERS,
     DELIVERY_TOOLS,
     FAILOVER_MANAGER,
     LastWrite,
@@ -182,6 +183,12 @@ def find_overwritten_scales(
             continue
         if (other := find_revert(step, state, write, now.wall_of(seen.taken_mono))) is None:
             continue
+        if (
+            other.manager == KEDA
+            and state.autoscaler
+            and state.autoscaler.activation is not Activation.FORCED
+        ):
+            continue  # no move needs the replicas any more, so the workload may idle
         if other.value > max(step.before, step.after):
             continue  # more than there was before the run: a new decision
         between = min(step.before, step.after) < other.value < max(step.before, step.after)
@@ -231,6 +238,9 @@ def find_revert(
     created_anew = set_by is Owner.OURS and not state.wanted  # failover creates a workload with 0 replicas
     if set_by is Owner.STALE or created_anew:
         return None
+    may_idle = scaler is not None and scaler.activation is not Activation.NEEDLESS
+    if may_idle and all(name.startswith(AUTOSCALERS) for name in state.managers):
+        owner = KEDA
     return RevertedCount(
         manager=owner or other_manager(state.managers), what=str(state.ref), value=state.wanted
     )

@@ -118,7 +118,7 @@ def with_preserved_values(sent: dict[str, Any], live: Mapping[str, Any], held_mi
             return with_live_suspension(sent, live)
         case "HorizontalPodAutoscaler" | keda.KIND | keda.JOB_KIND:
             pauses = keda.is_paused_by_failover(live) if live else keda.pauses_in_standby(sent)
-            sent = keda.paused(sent) if pauses else sent
+            sent = keda.with_live_activation(keda.paused(sent) if pauses else sent, live)
             return sent if sent["kind"] == keda.JOB_KIND else _with_held_limits(sent, live, held_minimum)
     return sent
 

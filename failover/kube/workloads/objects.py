@@ -83,7 +83,7 @@ def workload_state(
         resource_version=str(metadata.get("resourceVersion", "")),
         requests=template_requests(template.get("spec") or {}),
         sized=ref.api.group == "apps" or bool(template),
-        autoscaler=None if scaler is None else _autoscaler(scaler),
+        autoscaler=None if scaler is None else _autoscaler(scaler, scalers),
         unscalable="its ScaledObject is paused" if scaler and keda.is_paused_by_others(scaler) else "",
         managers=managers_of(metadata, field),
         delivery=delivery_of(item, field),
@@ -185,10 +185,12 @@ def _is_scaled_object(autoscaler: dict[str, Any]) -> bool:
     return autoscaler.get("kind") == keda.KIND
 
 
-def _autoscaler(item: dict[str, Any]) -> Autoscaler:
+def _autoscaler(item: dict[str, Any], scalers: Iterable[dict[str, Any]]) -> Autoscaler:
+    """`scalers`: all that target the workload, including the HorizontalPodAutoscaler that KEDA makes."""
     metadata, spec, of_keda = item["metadata"], item["spec"], _is_scaled_object(item)
     name = f"{SCALED_OBJECT * of_keda}{metadata['name']}"
     least, (minimum, maximum) = limit_fields(name)[0], keda.limits_in(item.get("kind", ""), spec)
+    delivery = delivery_of(item, least)
     return Autoscaler(
         name=name,
         min_replicas=int(minimum),
@@ -196,8 +198,10 @@ def _autoscaler(item: dict[str, Any]) -> Autoscaler:
         resource_version=str(metadata.get("resourceVersion", "")),
         owner=_owner(metadata),
         managers=managers_of(metadata, least),
-        delivery=delivery_of(item, least),
+        delivery=delivery,
         idles=of_keda and keda.idles(item),
+        activation=keda.activation_of(item),
+        activation_obstacle=keda.activation_obstacle(item, scalers, delivered=delivery is not None),
         utilisation=_cpu_utilisation(item.get("status") or {}),
     )
 

@@ -332,6 +332,10 @@ class InMemoryCluster:
             self._world.holds = replace(holds, held=tuple(sorted({*holds.held, *add}.difference(remove))))
         return self._world.holds
 
+    async def force_activation(self, permit: Permit, uid: str, state: WorkloadState, *, forced: bool) -> None:
+        """Changes nothing, as for any workload without a ScaledObject: this cluster has no KEDA."""
+        del permit, uid, state, forced
+
     async def record_event(self, permit: Permit, change: ScaleChange, message: str) -> None:
         del permit, change, message
         await self._reach()

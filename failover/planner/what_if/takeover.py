@@ -1,6 +1,6 @@
 """Finds, for `failover survivability`, why the clusters that take over may not serve although the replicas fit.
 
-A delivery tool may revert their counts. A standby may have another release, or one that has never run there. Their registry may
+A delivery tool or KEDA may revert their counts. A standby may have another release, or one that has never run there. Their registry may
 be in the lost region, and a workload that the policy does not protect stays behind.
 """
 
@@ -211,6 +211,12 @@ def _standby_risks(
     fleet: FleetView, case: PlacementRequest, cluster: ClusterName, state: WorkloadState
 ) -> Iterator[tuple[TakeoverRisk, str]]:
     application, known = case.application, image_history(fleet, cluster, state.ref)
+    if state.autoscaler is not None and state.autoscaler.activation_obstacle:
+        after = f" in standby {cluster} before clients arrive: {state.autoscaler.activation_obstacle}"
+        yield (
+            TakeoverRisk(answer=TakeoverAnswer.UNKNOWN, before="KEDA may stop ", after=after),
+            str(state.ref),
+        )
     serving = fleet.once(serving_clusters, application)
     alone = replace(application, workloads=(case.workload,))
     for found in image_differences(fleet, alone, cluster, serving):
