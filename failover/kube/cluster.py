@@ -293,9 +293,20 @@ class KubeCluster:
             self._scaled_uids.pop(change.workload, None)
             return await self._scale_autoscaler(permit, change)
         notes_for = partial(notes_before_scaling, before=change.before, after=change.after)
-        await self._annotate_scaled_object(
-            permit, change.cluster_uid, self._seen.get(change.workload), notes_for
-        )
+        seen = self._seen.get(change.workload)
+        is_annotated = await self._annotate_scaled_object(permit, change.cluster_uid, seen, notes_for)
+        try:
+            return await self._scale_replicas(permit, change)
+        except Conflict:
+            if not (is_annotated and change.after > change.before):
+                raise
+            # KEDA may answer the annotation faster than our request. Its replicas are then this change's, and need its cleanup.
+            (state,) = await self.read_workloads([change.workload])
+            if state.wanted < change.after:
+                raise
+            return state
+
+    async def _scale_replicas(self, permit: Permit, change: ScaleChange) -> WorkloadState:
         path = f"{object_path(change.workload)}/scale?fieldManager={permit.field_manager}"
         if uid := self._uid_if_just_created(change.workload):
             # Refused if another number stands there. The request below then finds out whose it is.
@@ -320,15 +331,16 @@ class KubeCluster:
 
     async def _annotate_scaled_object(
         self, permit: Permit, uid: str, state: WorkloadState | None, notes_for: Callable[[Item], Notes]
-    ) -> None:
-        """Changes the annotations of the workload's ScaledObject, if it has one."""
+    ) -> bool:
+        """Changes the annotations of the workload's ScaledObject, if it has one. Returns whether any changed."""
         if state is None or state.autoscaler is None or not state.autoscaler.name.startswith(SCALED_OBJECT):
-            return
+            return False
         path = path_of_autoscaler(state.ref.namespace, state.autoscaler.name)
         item = await self._transport.get(path)
         if notes := notes_for(item):
             metadata = {"resourceVersion": item["metadata"]["resourceVersion"], "annotations": notes}
             await self.direct.patch(permit, uid, path, {"metadata": metadata})
+        return bool(notes)
 
     async def restart(self, permit: Permit, change: RestartChange) -> None:
         """Replace the pods as `kubectl rollout restart` does. A Rollout's template stays, since a change of it begins a canary."""

@@ -18,9 +18,11 @@ from failover.kube.workloads.scaled_objects import (
     VERSION_LABEL,
 )
 from failover.lab.virtual import run_virtual
+from failover.model.guard_settings import AddReplicas
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
-from failover.model.policy import WorkloadRef
+from failover.model.policy import Mode, WorkloadRef
+from failover.model.values import replace
 from failover.planner.target.activations import activation_changes
 from failover.planner.what_if.survival import survivability
 from failover.status.conditions import conditions_of
@@ -74,9 +76,9 @@ async def load_in(web: ServedFleet, *names: str) -> None:
 
 @asynccontextmanager
 async def serving(
-    folder: Path, scaler: str = idling(), placement: str = WITH_STANDBY, more: str = ""
+    folder: Path, scaler: str = idling(), placement: str = WITH_STANDBY
 ) -> AsyncIterator[ServedFleet]:
-    async with served(folder, workload("web") + scaler, placement, more) as web:
+    async with served(folder, workload("web") + scaler, placement) as web:
         await load_in(web, *([NORTH] if placement == WITH_STANDBY else web.clusters))
         await web.run()
         await web.fleet.clock.sleep(15)
@@ -126,7 +128,13 @@ def test_a_raised_minimum_is_kept_through_a_deploy_and_a_new_leader(tmp_path: Pa
 
 def test_pre_scaled_replicas_stay_until_their_cleanup(tmp_path: Path) -> None:
     async def story() -> None:
-        async with serving(tmp_path, more="mode: auto") as web:
+        async with serving(tmp_path) as web:
+            policy = web.controller.policy
+            guards = replace(policy.guards, add_replicas=AddReplicas.ON_SUSPICION)
+            automatic = tuple(replace(one, mode=Mode.AUTO) for one in policy.applications)
+            await web.controller.in_force.use_policy(
+                replace(policy, applications=automatic, guards=guards, generation="2")
+            )
             web.fleet.kill_cluster(NORTH)
             await web.fleet.until(lambda: web.specs("deployments")[1] == 3, seconds=60, step=0.1)
             web.fleet.revive_cluster(NORTH)

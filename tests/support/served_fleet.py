@@ -46,6 +46,7 @@ apiVersion: failover/v1alpha1
 kind: Application
 metadata: {name: web}
 spec:
+  mode: recommend
   onShortage: partial
   manifests: web/
   namespace: shop
