@@ -5,7 +5,7 @@ import gc
 import os
 import sys
 
-from failover.cli import exit_codes, fast_status, render
+from failover.cli import advice, exit_codes, fast_status, render
 from failover.cli.directories import CONTEXT_VARIABLE
 from failover.cli.exit_codes import Stop
 from failover.cli.memory_tuning import collect_garbage_rarely
@@ -33,6 +33,11 @@ def _run_and_exit(name: str) -> None:
 
 def run_command(name: str) -> int:
     """Run the command line and return a code from `exit_codes`."""
+    with advice.target_of(sys.argv[1:]):
+        return _run(name)
+
+
+def _run(name: str) -> int:
     try:
         _take_context(sys.argv)
         asked = fast_status.parse(sys.argv[1:])

@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +20,7 @@ def write_plan(answer: dict[str, Any], path: Path) -> None:
         path.write_text(text + "\n", encoding="utf-8")
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{path} cannot be written: {error.strerror}") from None
-    render.print_message(f"wrote {path}; carry it out with `failover apply {path}`")
+    render.print_message(f"wrote {path}; carry it out with `failover apply {shlex.quote(str(path))}`")
 
 
 def read_plan(path: Path) -> dict[str, Any]:

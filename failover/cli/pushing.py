@@ -4,6 +4,7 @@ A push packs the local policy folder and its rendered manifests into a `Bundle`,
 (`held`) as a new numbered revision. The user first sees the changed fields and their consequences for the running fleet.
 """
 
+import shlex
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -212,7 +213,7 @@ def get(place: Place, revision: int, output: render.Format) -> None:
         if folder.exists() and any(folder.iterdir()):
             raise Stop(
                 exit_codes.USAGE,
-                f"{folder} is not empty: choose another folder, or compare this one with `failover policy diff`",
+                f"{folder} is not empty: choose another folder, or compare this one with `failover policy diff {shlex.quote(str(folder))}`",
             )
         for name, text in held.bundle.files.items():
             _write(folder / name, text)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from failover.cli import exit_codes
+from failover.cli.advice import with_target
 from failover.cli.exit_codes import Stop
 from failover.model.text import without_name
 
@@ -28,7 +29,7 @@ def refusal_text(
     firm = sorted({item["code"] for item in refusals if not item["overridable"]} - WITH_OWN_REMEDY)
     if command:
         lines += [f"  {line}" for line in also_overridden_lines(also_overridden)]
-        lines.append(f"  to proceed anyway: {command}")
+        lines.append(f"  to proceed anyway: {with_target(command)}")
     elif firm:
         lines.append(f"  {', '.join(firm)} cannot be overridden")
     return "\n".join(lines)

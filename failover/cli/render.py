@@ -6,6 +6,7 @@ On a terminal, tables and sentences fit its width and important words have a col
 import io
 import json
 import os
+import re
 import signal
 import sys
 import textwrap
@@ -15,6 +16,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Any, TextIO
 
+from failover.cli.advice import with_target, with_targets
 from failover.model.text import one_line
 
 GAP = "  "
@@ -22,6 +24,8 @@ LAST_COLUMN_MIN, LAST_COLUMN_PREFERRED = 12, 40
 """The last column's minimum width, and the width that it must have before optional columns are shown."""
 ENTER_SCREEN, LEAVE_SCREEN = "\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"
 """Escape codes that enter and leave the terminal's alternate screen, hiding the cursor meanwhile."""
+_COMMAND = re.compile(r"`(?:failover|kubectl) [^`]+`|(?<=: )failover [^`]* --[^`]*$")
+"""A command in backticks, or one with options that ends a line after a colon."""
 HOME, CLEAR_LINE, CLEAR_BELOW = "\x1b[H", "\x1b[K", "\x1b[J"
 
 
@@ -177,7 +181,7 @@ def _fit_cell(text: str, width: int, to: Screen) -> str:
 def _cell(item: object) -> str:
     if item is None or item == "":
         return "-"
-    return one_line(", ".join(map(str, item)) if isinstance(item, list | tuple) else item)
+    return with_targets(one_line(", ".join(map(str, item)) if isinstance(item, list | tuple) else item))
 
 
 _PRIVATE = 0xF0000 + int.from_bytes(os.urandom(2)) % 0xFF00
@@ -212,17 +216,24 @@ def paragraph(text: str, *, indent: str = "", hanging: str = "  ") -> None:
 
 
 def _wrapped(text: str, indent: str, hanging: str, to: Screen) -> list[str]:
-    text = one_line(text)
+    text = with_targets(one_line(text))
     if to.columns is None or len(indent) + len(text) <= to.columns:
         return [indent + text]
-    return textwrap.wrap(
-        text,
+    # A command stays on one line: pasted in two parts, its first part would run without the options that choose its target.
+    lines = textwrap.wrap(
+        _COMMAND.sub(lambda match: match[0].replace(" ", "\0"), text),
         width=max(to.columns, 2 * LAST_COLUMN_MIN),
         initial_indent=indent,
         subsequent_indent=indent + hanging,
         break_long_words=False,
         break_on_hyphens=False,
     )
+    return [wrapped.replace("\0", " ") for wrapped in lines]
+
+
+def command(text: str, *, indent: str = "    ") -> None:
+    """Write a suggested command on a line of its own."""
+    line(indent + with_target(text))
 
 
 def line(text: str = "") -> None:

@@ -81,7 +81,7 @@ def add_user(
         f"{out}: this client file contains the user's token. Give the file to the user, and keep no copy"
     )
     if place.is_pushed:
-        render.line("run `failover policy push` to apply the change")
+        render.paragraph("run `failover policy push` to apply the change")
 
 
 def _expiry(text: str) -> str:

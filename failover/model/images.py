@@ -1,9 +1,11 @@
-"""Compares container images across clusters, and finds the region of their registry.
+"""Compares container images across clusters, checks their names, and finds the region of their registry.
 
 Regions often pull one release from different registries or mirrors, so the host and the path before the image's name do not count.
 """
 
+import json
 import re
+from collections.abc import Iterator
 from functools import lru_cache
 
 from failover.model.values import value_type
@@ -12,6 +14,18 @@ Images = tuple[tuple[str, str], ...]
 """The name and image of each container of a pod template, including init containers. Empty if unknown."""
 
 DIGEST_SHOWN = len("sha256:") + 12
+_LABEL = r"[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?"
+_COMPONENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
+IMAGE_NAME = re.compile(
+    rf"(?:(?:{_LABEL}(?:\.{_LABEL})*|\[[0-9a-fA-F:]+\])(?::[0-9]+)?/)?"  # registry
+    rf"{_COMPONENT}(?:/{_COMPONENT})*"  # repository
+    r"(?::\w[\w.-]{0,127})?"  # tag
+    r"(?:@(?:sha256:[0-9a-f]{64}|sha384:[0-9a-f]{96}|sha512:[0-9a-f]{128}))?",
+    re.ASCII,
+)
+"""The grammar of github.com/distribution/reference. For any other name, the kubelet reports InvalidImageName."""
+NAME_LENGTH_MAX = 520
+"""255 characters for the name, 128 for the tag and 135 for the digest, with their separators."""
 
 
 @value_type
@@ -69,3 +83,26 @@ def is_registry_in(registry: str, region: str) -> bool:
         re.search(rf"(^|\.){re.escape(region.lower())}(\.[^.]+\.|-docker\.pkg\.dev$)", registry.lower())
         is not None
     )
+
+
+def invalid_image_warnings(body: str) -> Iterator[str]:
+    """Names the containers in an object's canonical JSON that can never start. An image is not quoted: it may hold a password."""
+    if '"containers":[' not in body:
+        return
+    # A Pod has its containers in `spec`, a workload or Job in its template, and a CronJob in its Job's template.
+    spec = json.loads(body).get("spec")
+    for key in ("jobTemplate", "template"):
+        if isinstance(spec, dict) and isinstance(spec.get(key), dict):
+            spec = spec[key].get("spec")
+    for key in ("initContainers", "containers"):
+        containers = spec.get(key) if isinstance(spec, dict) else None
+        for container in containers if isinstance(containers, list) else ():
+            image = container.get("image") if isinstance(container, dict) else None
+            if not isinstance(image, str) or (len(image) <= NAME_LENGTH_MAX and IMAGE_NAME.fullmatch(image)):
+                continue
+            remedy = (
+                "Helm wrote a numeric tag with an exponent, so put the tag in quotes in the values"
+                if re.search(r":[0-9.]+e\+[0-9]+$", image[-NAME_LENGTH_MAX:])
+                else "write REGISTRY/REPOSITORY:TAG, with the repository in lower case"
+            )
+            yield f"container {container.get('name')} cannot start, because its image name is invalid: {remedy}"

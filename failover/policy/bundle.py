@@ -25,6 +25,7 @@ from failover.policy.manifests.configuration import ANNOTATION
 from failover.policy.teams.push import PushedObject, TeamPush
 from failover.policy.withheld import body_digest, withheld_body
 from failover.policy.yaml_reader import read_text
+from failover.policy.yaml_writer import PolicyDumper
 
 UNUSABLE_DIGEST = "0" * 64
 USERS_FILE = "users.yaml"
@@ -119,15 +120,8 @@ def _documents(text: str) -> list[Any]:
     ]
 
 
-class NoAliasDumper(yaml.SafeDumper):
-    """Writes YAML without aliases, which the policy loader refuses."""
-
-    def ignore_aliases(self, data: Any) -> bool:
-        return True
-
-
 def _dump(documents: Iterable[Any]) -> str:
-    return str(yaml.dump_all(documents, Dumper=NoAliasDumper, sort_keys=False, allow_unicode=True))
+    return str(yaml.dump_all(documents, Dumper=PolicyDumper, sort_keys=False, allow_unicode=True))
 
 
 def documents_by_name(bundle: Bundle, kind: str) -> dict[str, Any]:

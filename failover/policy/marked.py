@@ -16,6 +16,8 @@ Spot = tuple[int, int, "dict[str, Spot] | list[Spot] | None"]
 """The text offsets of a value and of its key (equal outside mappings), and the spots of its children."""
 
 _BREAK = re.compile("\r\n|[\n\r\x85\u2028\u2029]")
+_WORD = re.compile(r"(?:&\S+\s+)?([-+.\w]+)")
+"""An unquoted number or boolean, after its anchor if it has one."""
 
 
 class Source:
@@ -103,6 +105,14 @@ class MarkedDocument:
                 break
             spot = below
         return self.source.place(spot[1] if key and whole else spot[0])
+
+    def typed(self, path: Path_) -> str:
+        """Returns the number or boolean at `path` as it was typed, such as `1.10` for 1.1; "" if the path does not exist."""
+        spot = self.spot
+        for name in path:
+            spot = spot and _child_spot(spot, name)
+        match = spot and _WORD.match(self.source.text, spot[0])
+        return match[1] if match else ""
 
     def problem(self, path: Path_, sentence: str, *, key: bool = False, warning: bool = False) -> Problem:
         """Builds a problem located at the value of `path`, or with `key` at its key. Adds it to `echoes` if a hole caused it."""

@@ -13,6 +13,7 @@ from failover.policy.compile import Parsed
 from failover.policy.documents import API_VERSION, KINDS
 from failover.policy.fields import PATTERN_HINTS, QUOTED_LENGTH_MAX, closest_name, quote_value
 from failover.policy.marked import MarkedDocument, Path_
+from failover.policy.yaml_writer import flow_yaml
 
 PROBLEMS_MAX = 100
 """The most problems reported for one document, because a longer list would not help."""
@@ -95,38 +96,53 @@ def _problem(marked: MarkedDocument, kind: str, item: ErrorDetails) -> Problem:
     if item["type"] == "missing":
         return marked.problem(path, "is missing")
     message, value = item["msg"].removeprefix("Value error, "), item.get("input")
+    # Parsing changes the text of a number or boolean, and the label 1.10 is not the label 1.1.
+    typed = marked.typed(path) if isinstance(value, int | float) else ""
+    shown = typed or quote_value(value)
     if item["type"] == "string_pattern_mismatch" and (words := PATTERN_HINTS.get(item["ctx"]["pattern"])):
         return marked.problem(path, f"{quote_value(value)} is not a valid {words}")
     if value is None and item["type"].endswith("_type"):
         return marked.problem(path, "has no value")
     if item["type"] == "model_type":
-        return marked.problem(path, f"must be a mapping, not {quote_value(value)}")
+        return marked.problem(path, f"must be a mapping, not {shown}")
     # Sentences of our own field types name the value themselves.
+    if item["type"] == "value_error" and isinstance(value, float):
+        message = re.sub(rf"(?<!\S){re.escape(repr(value))}(?![\w.])", lambda _: shown, message, count=1)
     tell = item["type"] != "value_error" and isinstance(value, str | int | float | bool)
     return marked.problem(
         path,
         message[:1].lower()
         + message[1:]
-        + (f", not {quote_value(value)}" if tell else "")
-        + _suggest_value(item["type"], value),
+        + (f", not {shown}" if tell else "")
+        + _suggest_value(item["type"], value, typed),
     )
 
 
 _BOOLEANS = {"yes": "true", "on": "true", "y": "true", "no": "false", "off": "false", "n": "false"}
-_NUMBER = re.compile(r"[-+]?[0-9]+([.,][0-9]+)?")
+_NUMBERS = {
+    "int_type": re.compile(r"([-+]?)0*([0-9]+)"),
+    "float_type": re.compile(r"([-+]?)0*([0-9]+(?:\.[0-9]+|,(?![0-9]{3}$)[0-9]+)?)"),
+}
+"""Sign and digits, without the leading zeros that make `010` text. `1,000` could mean one or a thousand, and gets no hint."""
 
 
-def _suggest_value(error: str, value: Any) -> str:
-    """Returns a hint with the probably intended value, such as `; write true` for `yes`, or "" if there is none."""
+def _suggest_value(error: str, value: Any, typed: str) -> str:
+    """Returns a hint with the probably intended value, such as `; write true` for `yes`, or "" if there is none.
+
+    `typed`: the text of a number or boolean.
+    """
     if isinstance(value, str) and error == "bool_type":
         word = value.strip().lower()
         found = _BOOLEANS.get(word, word if word in ("true", "false") else "")
-    elif isinstance(value, str) and error in ("int_type", "float_type"):
-        found = value.strip().replace(",", ".") if _NUMBER.fullmatch(value.strip()) else ""
-    elif isinstance(value, bool | int | float) and error == "string_type":
-        found = f'"{str(value).lower()}"'
-    elif isinstance(value, str | int | float) and error == "list_type":
-        found = f"[{value}]" if len(str(value)) < QUOTED_LENGTH_MAX else ""
+    elif isinstance(value, str) and error in _NUMBERS:
+        number = _NUMBERS[error].fullmatch(value.strip()) if len(value) < QUOTED_LENGTH_MAX else None
+        found = number[1] + number[2].replace(",", ".") if number else ""
+    elif typed and error == "string_type":
+        found = f'"{typed}"'
+    elif typed and error == "list_type":
+        found = f"[{typed}]"
+    elif isinstance(value, str) and error == "list_type" and len(value) < QUOTED_LENGTH_MAX:
+        found = flow_yaml([entry.strip() for entry in value.split(",")])
     else:
         return ""
     return f"; write {found}" if found else ""

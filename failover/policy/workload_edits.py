@@ -4,7 +4,6 @@ The edits use the YAML parser's character offsets, so the user's comments and la
 """
 
 import json
-import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -16,6 +15,7 @@ from failover.model.ids import ApplicationName
 from failover.model.policy import WorkloadRef
 from failover.model.policy_update import PolicyUpdate, UpdateKind
 from failover.policy.yaml_reader import PARSER, read_text
+from failover.policy.yaml_writer import flow_yaml
 
 ADDITIONS_FIRST = (UpdateKind.ADD, UpdateKind.RENAME)
 """The order of edits. Additions come first because they may copy the placement of an entry that is then renamed or removed."""
@@ -78,7 +78,7 @@ def _rename_workload(text: str, update: PolicyUpdate) -> str:
     if (found := _find(_spec(text), update.workload)) is None:
         return text
     name = found[1]
-    new = json.dumps(update.new_name) if name.style else _to_flow_yaml([update.new_name])[1:-1]
+    new = json.dumps(update.new_name) if name.style else flow_yaml(update.new_name)
     return text[: name.start_mark.index] + new + text[name.end_mark.index :]
 
 
@@ -88,7 +88,7 @@ def _add_workload(text: str, update: PolicyUpdate) -> str:
         return text
     is_json = bool(spec.value[0][0].style == '"' and spec.flow_style)
     entry = _new_entry(text, update)
-    written, entries = json.dumps(entry) if is_json else _to_flow_yaml(entry), _field(spec, "workloads")
+    written, entries = json.dumps(entry) if is_json else flow_yaml(entry), _field(spec, "workloads")
     if not isinstance(entries, SequenceNode):
         first = spec.value[0][0].start_mark
         key, gap = (
@@ -219,7 +219,3 @@ def _line_start(text: str, index: int) -> int:
 def _line_end(text: str, index: int) -> int:
     """The start of the line after the character before `index`."""
     return text.find("\n", index - 1) + 1 or len(text)
-
-
-def _to_flow_yaml(value: Any) -> str:
-    return str(yaml.safe_dump(value, default_flow_style=True, sort_keys=False, width=math.inf)).strip()

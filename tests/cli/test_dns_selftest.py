@@ -92,5 +92,5 @@ async def test_no_application_may_use_the_scratch_names(
     folder.publish({"name": name, "zone": "public"}, application=application)
     await folder.run("dns selftest public --yes", exit_codes.ERROR)
     assert "shop.yaml:" in folder.told
-    assert "`failover dns selftest`" in folder.told
+    assert "`dns selftest`" in folder.told
     assert aws.fake.requests == 0

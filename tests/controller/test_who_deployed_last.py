@@ -32,3 +32,15 @@ def test_a_deploy_from_an_older_folder_says_whose_changes_it_takes_back() -> Non
         await site.fleet.stop()
 
     run_virtual(story())
+
+
+def test_a_deploy_warns_of_an_image_that_no_node_can_pull() -> None:
+    async def story() -> None:
+        site = await a_site()
+        for image, count in (("nginx:1.30", 0), ("nginx:2.0180612e+13", 1)):
+            await site.write(image=image)
+            (part,) = (await site.command(verb="plan"))["plan"]["applications"]
+            assert len([note for note in part["notes"] if "image name is invalid" in note]) == count
+        await site.fleet.stop()
+
+    run_virtual(story())

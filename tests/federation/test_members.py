@@ -63,6 +63,40 @@ def test_a_fleet_begins_grows_and_loses_a_member(lab: LabProcesses, tmp_path: Pa
     assert "nginx" in newcomer.types("kubectl --context south-1 --namespace web get replicaset nginx")
 
 
+def as_kubeadm_writes_it(lab: LabProcesses, cluster: str, file: Path) -> None:
+    """A kubeconfig for one cluster, with names that are the same for every cluster."""
+    whole = yaml.safe_load((lab.folder / "kubeconfig.yaml").read_text())
+    context = next(entry["context"] for entry in whole["contexts"] if entry["name"] == cluster)
+    document = {
+        "contexts": [{"name": "the admin", "context": {"cluster": "kubernetes", "user": "kubernetes"}}]
+    }
+    for kind in ("cluster", "user"):
+        entry = next(entry for entry in whole[f"{kind}s"] if entry["name"] == context[kind])
+        document[f"{kind}s"] = [{**entry, "name": "kubernetes"}]
+    file.write_text(yaml.safe_dump(document))
+
+
+def test_the_advice_of_join_reaches_the_cluster_that_was_meant(lab: LabProcesses, tmp_path: Path) -> None:
+    north, south = lab.folder / "north.conf", lab.folder / "my south.conf"
+    as_kubeadm_writes_it(lab, "north-1", north)
+    as_kubeadm_writes_it(lab, "south-1", south)
+    newcomer = Newcomer(north, tmp_path)
+    newcomer.types("failover init 'the admin' --example web --fleet 1e3")
+    first = (newcomer.policies / "cluster-the-admin.yaml").read_text()
+
+    both = f"KUBECONFIG='{north}:{south}' failover join 'the admin' --name south"
+    refusal = newcomer.types(both, ends=exits.ERROR)
+    assert "define the cluster 'kubernetes'" in refusal
+    (join,) = re.findall(r"`(failover join [^`]+)`", refusal)
+    (with_endpoint,) = re.findall(r"`(failover join [^`]+--endpoint[^`]+)`", newcomer.types(join))
+    newcomer.types("failover deploy web --yes")
+    newcomer.types(re.sub(r"service/\S+", "service/web/nginx", with_endpoint))
+
+    spec = yaml.safe_load((newcomer.policies / "cluster-south.yaml").read_text())["spec"]
+    assert (spec["region"], "endpoint" in spec) == ("south", True)
+    assert (newcomer.policies / "cluster-the-admin.yaml").read_text() == first
+
+
 def test_a_witness_joins_gets_nothing_and_leaves(lab: LabProcesses, tmp_path: Path) -> None:
     newcomer = Newcomer(lab.folder / "kubeconfig.yaml", tmp_path)
     assert "named after this machine" in " ".join(

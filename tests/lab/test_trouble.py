@@ -169,7 +169,7 @@ def test_a_truncated_database_is_not_opened_and_says_what_to_do(shop: Shop) -> N
     os.truncate(shop.lab.state / FILE_NAME, 6000)
     code, said = ended(start_by_hand(shop))
     assert code == 1, said
-    assert "then run `failover resume`" in said
+    assert f"then run `failover resume --state {shop.lab.state} --policies {shop.lab.policies}`" in said
     assert "Traceback" not in said
     for arguments in (["status"], ["evacuate", "region/north", "--yes", "--reason", "x"], ["history"]):
         done = shop.failover(*arguments)

@@ -12,6 +12,7 @@ from failover.model.ids import RunId
 from failover.model.inventory import Autoscaler
 from failover.model.plan import Plan, RunKind
 from failover.model.records import RecordType
+from failover.model.replicas import ReplicaMode
 from failover.model.scheduling import QuotaAllowance, Scheduling
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitStep
 from failover.model.verdict import VerdictKind
@@ -397,3 +398,14 @@ def test_freed_capacity_starts_no_replica_of_a_deploy_that_a_rule_has_kept_out(
     }
     (part,) = world.plan(RunKind.FAILBACK, "west", by_person=True).applications
     assert len(part.sheds) == regained
+
+
+def test_a_failback_speaks_of_replacement_replicas_only_if_there_are_some() -> None:
+    def speaks_of_replacements(world: World) -> bool:
+        plan = world.plan(RunKind.FAILBACK, "west", by_person=True)
+        assert plan.steps
+        return any("replacement" in note for part in plan.applications for note in part.notes)
+
+    assert speaks_of_replacements(evacuated())
+    in_each_cluster = application(workloads=(workload(replicas=ReplicaMode.EACH),))
+    assert not speaks_of_replacements(evacuated(World(applications=[in_each_cluster])))

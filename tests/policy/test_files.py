@@ -186,7 +186,12 @@ SLIPS = [
     ("fleet.yaml", "headroom: 5 ", "headroom: 0.05 ", "spec.headroom: ... 0.05 % ... write 5 for 5 %"),
     ("dns.yaml", "adopt: true", "adopt: yes", "spec.adopt: input should be a valid boolean, not 'yes'; write true"),
     ("applications.yaml", "tier: 9", 'tier: "9"', "spec.tier: input should be a valid integer, not '9'; write 9"),
-    ("fleet.yaml", 'gdpr: "yes"', "gdpr: true", "labels.gdpr: input should be a valid string, not True; write \"true\""),
+    ("fleet.yaml", 'gdpr: "yes"', "gdpr: true", "labels.gdpr: input should be a valid string, not true; write \"true\""),
+    *(("fleet.yaml", 'gdpr: "yes"', f"gdpr: {typed}", f'valid string, not {typed}; write "{typed}"') for typed in ("1.10", "1e3", "+7", "1.", "TRUE", "-0")),
+    ("applications.yaml", "tier: 9", "tier: 010", "not '010'; write 10"),
+    ("fleet.yaml", "ipv4: [198.51.100.11]", "ipv4: 1.10", "not 1.10; write [1.10]"),
+    ("fleet.yaml", "ipv4: [198.51.100.11]", 'ipv4: "1e3"', "not '1e3'; write ['1e3']"),
+    ("fleet.yaml", "ipv4: [198.51.100.11]", 'ipv4: "*.a"', "write ['*.a']"),
     ("fleet.yaml", "ipv4: [198.51.100.11]", "ipv4: 198.51.100.11", "input should be a valid list, not '198.51.100.11'; write [198.51.100.11]"),
     ("fleet.yaml", "name: east", "name: US_East", "name: 'US_East' ... lower-case letters ... at most 63"),
 ]  # fmt: skip

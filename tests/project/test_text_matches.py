@@ -40,6 +40,7 @@ ALLOWED = {
     "status/older_statuses.py": ("this controller was left behind", "failover dns release"),
     "web/reports.py": ("_STATUS_OF_OLDER_VANTAGE",),
     # These only choose how a sentence reads.
+    "cli/advice.py": ("WITH_FOLDER_ARGUMENT",),
     "cli/membership/application_probe.py": ("HTTP ",),
     "execution/guards/rules.py": ("_OVERRIDE",),
     "health/checks/passes.py": ("BY_HTTPS",),

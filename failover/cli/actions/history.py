@@ -133,7 +133,8 @@ def show_report(place: Place, name: str, output: render.Format) -> None:
     if not render.data(made | {"promises": to_plain(objectives)}, output):
         write_report(made, objectives, wide=output is render.Format.WIDE)
         if not run.state.final:
-            render.line(f"\nto see the run's plan: `failover plan --run {run.id}`")
+            render.line()
+            render.paragraph(f"to see the run's plan: `failover plan --run {run.id}`")
 
 
 def write_report_page(place: Place, name: str) -> None:

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from failover.cli import render
+from failover.cli import advice, render
 from failover.cli.app import Output, Policies, Reason, State, Yes, policy_app, user_app
 from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
@@ -30,6 +30,7 @@ UndoTeamPush = Annotated[
 
 
 def _with_folder(state: Path | None, directory: Path | None) -> Place:
+    advice.remember("--policies", str(directory or ""))
     return replace(place_of(state, directory), named=True)
 
 

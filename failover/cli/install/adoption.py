@@ -102,4 +102,4 @@ def _adopt(remote: Place, zone: str) -> bool:
 def _show_commands(title: str, zones: Iterable[str], *, resume: bool = False) -> None:
     render.paragraph(title)
     for words in (*(["resume"] if resume else []), *(f"dns adopt {zone}" for zone in zones)):
-        render.line(f"  failover {words}")
+        render.command(f"failover {words}", indent="  ")

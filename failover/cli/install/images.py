@@ -3,7 +3,6 @@
 All clusters share one image, unless `--image CLUSTER=IMAGE` gives a cluster its own.
 """
 
-import re
 from collections.abc import Iterator, Sequence
 
 from failover.cli import exit_codes
@@ -11,21 +10,12 @@ from failover.cli.exit_codes import Stop
 from failover.cli.install.record import Record
 from failover.cli.install.site import Data, Site, chart_defaults
 from failover.cli.install.survey import Layout, by_site
+from failover.model.images import IMAGE_NAME
 
 MIRROR_ETCD = (
     "If the nodes cannot reach the etcd image's registry, copy the image to your own registry, and "
     "set `etcd.image` in --values to the copy (docs/guides/installation.md)."
 )
-_LABEL = r"[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?"
-_COMPONENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
-IMAGE_NAME = re.compile(
-    rf"(?:(?:{_LABEL}(?:\.{_LABEL})*|\[[0-9a-fA-F:]+\])(?::[0-9]+)?/)?"  # registry
-    rf"{_COMPONENT}(?:/{_COMPONENT})*"  # repository
-    r"(?::\w[\w.-]{0,127})?"  # tag
-    r"(?:@(?:sha256:[0-9a-f]{64}|sha384:[0-9a-f]{96}|sha512:[0-9a-f]{128}))?",
-    re.ASCII,
-)
-"""The grammar of github.com/distribution/reference. For any other name, the kubelet reports InvalidImageName."""
 
 
 def check_image_names(given: Sequence[str]) -> None:

@@ -57,6 +57,7 @@ from failover.cli.install.storage import (
 from failover.cli.install.survey import Layout, context_of, controller_clusters, obstacles, survey
 from failover.cli.install.values import choose_values
 from failover.cli.install.waiting import until
+from failover.cli.membership.context_names import join_command
 from failover.cli.membership.field_edits import write_texts
 from failover.cli.membership.files import write_private
 from failover.cli.policy_source import fetch_policy
@@ -309,9 +310,10 @@ class Installer:
             )
         for one in self._policy.fleet.clusters:
             if not is_reachable(one) and one.name not in self._policy.fleet.witnesses:
+                again = join_command(context_of(self._place, one.name), one.name)
                 yield (
                     f"Cluster {one.name} has no endpoint to probe, so its loss would not be noticed, and automation moves no replicas "
-                    f"to it. Add an endpoint: `failover join {one.name} --endpoint service/NAMESPACE/NAME`"
+                    f"to it. Add an endpoint: `{again} --endpoint service/NAMESPACE/NAME`"
                 )
         if self._wanted.overrides and self._restarts_a_controller():
             yield from (

@@ -1,6 +1,7 @@
 """Tells the user of `failover install` what a pod that is not ready waits for: a node, a volume, its image, or its own start."""
 
 import re
+import shlex
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
@@ -133,7 +134,7 @@ def _details(site: Site, pod: Data) -> Iterator[str]:
     for claim in _unbound_claims(site, pod):
         yield from event_lines(site, "volume claim", claim)
     if pod["metadata"]["labels"].get(PART_LABEL) != CHECK:
-        yield f"`kubectl --context {site.context} --namespace failover describe {_name(pod)}` shows more."
+        yield f"`kubectl --context {shlex.quote(site.context)} --namespace failover describe {_name(pod)}` shows more."
 
 
 def _unbound_claims(site: Site, pod: Data) -> list[Data]:

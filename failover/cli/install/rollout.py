@@ -5,6 +5,7 @@ controller. A `Site` is one cluster of the installation, a `part` is a component
 member.
 """
 
+import shlex
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -353,4 +354,4 @@ def _unready(site: Site, parts: Sequence[str], *, current: bool = True) -> Itera
 
 
 def _events_hint(site: Site) -> list[str]:
-    return [f"`kubectl --context {site.context} --namespace failover get events` says why."]
+    return [f"`kubectl --context {shlex.quote(site.context)} --namespace failover get events` says why."]

@@ -18,10 +18,11 @@ from failover.cli.exit_codes import Stop
 from failover.cli.install.access import ClientFile
 from failover.cli.install.incidents import unreachable_cluster_advice
 from failover.cli.install.options import InstallOptions
+from failover.cli.install.record import uninstall_command
 from failover.cli.install.site import CORE, Data, Site, wait
 from failover.cli.install.storage import storage_obstacles
+from failover.cli.membership.context_names import cluster_name_of, join_command
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes
-from failover.cli.membership.joining import cluster_name_of
 from failover.kube.permissions.access import GrantedPermissions, describe_permissions
 from failover.model.errors import TargetError
 from failover.model.policy import Policy
@@ -138,7 +139,7 @@ def identify(site: Site, place: Place, policy: Policy) -> None:
             exit_codes.REFUSED,
             f"{site.context}: its namespace {NAMESPACE} holds the installation of fleet {fleet}, but "
             f"this fleet is {policy.fleet.name}. Nothing was changed. If the other fleet is no longer "
-            f"in use: `failover uninstall {site.context} --with-data`",
+            f"in use: `{uninstall_command(site.context)}`",
         )
     noted = {name: read_join_notes(kubeconfig_folder(place) / f"{name}.yaml").get("uid") for name in members}
     site.name = (
@@ -148,7 +149,9 @@ def identify(site: Site, place: Place, policy: Policy) -> None:
     )
     if site.name not in members or noted[site.name] not in (None, uid) or not site.get(CORE):
         remedy = (
-            if_rebuilt(site.name) if site.name in members else f"add it with `failover join {site.context}`"
+            if_rebuilt(site.name)
+            if site.name in members
+            else f"add it with `{join_command(site.context, site.name)}`"
         )
         raise Stop(
             exit_codes.USAGE,

@@ -78,7 +78,7 @@ def _obstacle(
     if others:
         return f"it also leads to {join_abbreviated(sorted(others))}, and a name moves as a whole: make them one Application"
     if lacking := [name for name in places if not clusters[name].endpoint.targets]:
-        return f"first give {join_abbreviated(lacking)} an endpoint, with `failover join CONTEXT --endpoint`"
+        return f"first give {join_abbreviated(lacking)} an endpoint, with `failover join CONTEXT --endpoint ADDRESS`"
     for name, addresses in places.items():
         targets = set(map(absolute_name, clusters[name].endpoint.targets))
         if addresses and targets.isdisjoint(map(absolute_name, addresses)):

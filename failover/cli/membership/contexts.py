@@ -7,8 +7,8 @@ from contextlib import suppress
 from failover.cli import render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.membership.context_names import cluster_name_of
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes
-from failover.cli.membership.joining import cluster_name_of
 from failover.controller.clock import SystemClock
 from failover.kube.apply.concurrency import map_concurrently
 from failover.kube.connection.files import load

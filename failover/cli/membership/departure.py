@@ -1,5 +1,6 @@
 """`failover unjoin`: removes a cluster from the fleet. Its workloads keep running unless the user passes `--cascade`."""
 
+import shlex
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -96,8 +97,8 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
             "--responder` started one. A cluster administrator can remove both:",
             indent="  ",
         )
-        render.line(
-            f"    kubectl --context {context} --namespace failover delete --ignore-not-found {managed}"
+        render.command(
+            f"kubectl --context {shlex.quote(context)} --namespace failover delete --ignore-not-found {managed}"
         )
     for sentence in answer["left"]:
         render.paragraph(sentence, indent="  ")

@@ -1,6 +1,5 @@
 """Sets one field in the text of a policy file. The rest of the file stays as it is."""
 
-import math
 import os
 import re
 from collections.abc import Mapping
@@ -10,7 +9,7 @@ from typing import Any
 import yaml
 
 from failover.cli.membership.files import write_atomically
-from failover.policy.bundle import NoAliasDumper
+from failover.policy.yaml_writer import flow_yaml
 
 
 def write_texts(texts: Mapping[str, str]) -> None:
@@ -48,20 +47,14 @@ def with_field(text: str, mapping: Any, key: str, value: Any) -> str:
             last = last.value[-1][1] if isinstance(last, yaml.MappingNode) else last.value[-1]
         end = last.end_mark.index
     if mapping.flow_style:
-        return f"{text[:start]}{key}: {_flow(value)}{'' if found else ', '}{text[end:]}"
+        return f"{text[:start]}{key}: {flow_yaml(value)}{'' if found else ', '}{text[end:]}"
     if found is not None and (
         rest := re.match(rf"[^\r\n]*(\r?\n {{{first.column + 1},}}#[^\r\n]*)*", text[end:])
     ):
         end += rest.end()
     written = (
-        "".join(f"{indent}  - {_flow(one)}" for one in value)
+        "".join(f"{indent}  - {flow_yaml(one)}" for one in value)
         if isinstance(value, list) and value
-        else f" {_flow(value)}"
+        else f" {flow_yaml(value)}"
     )
     return f"{text[:start]}{key}:{written}{'' if found else indent}{text[end:]}"
-
-
-def _flow(value: Any) -> str:
-    return str(
-        yaml.dump([value], Dumper=NoAliasDumper, default_flow_style=True, sort_keys=False, width=math.inf)
-    ).strip()[1:-1]

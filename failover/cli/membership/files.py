@@ -15,6 +15,8 @@ import yaml
 from failover.cli.directories import Place
 from failover.kube.capacity.growth import Growth, as_quantities
 from failover.kube.joining.owner import EXTENSIONS
+from failover.model.errors import PolicyError
+from failover.policy.yaml_writer import block_yaml, read_to_rewrite
 
 HEADER = "# Written by `failover join`. Change what you like; every field: docs/reference/policy.md\n"
 ASSUMED = "assumedFree"
@@ -39,9 +41,7 @@ def document_text(before: str, document: Mapping[str, Any], growth: Growth | Non
     already, and is commented out if it is not certain.
     """
     spec = dict(document["spec"])
-    text = (
-        before if yaml.safe_load(before) == document else HEADER + yaml.safe_dump(document, sort_keys=False)
-    )
+    text = before if read_to_rewrite(before) == document else HEADER + block_yaml(document)
     if growth is None or not all(growth.free.get(name) for name in ("cpu", "memory", "pods")):
         return text
     amounts = as_quantities(growth.free)
@@ -56,10 +56,10 @@ def document_text(before: str, document: Mapping[str, Any], growth: Growth | Non
     )
     lines = f"  # {growth.why}. {remark}\n  {'' if growth.certain else '# '}{line}"
     wanted = {**document, "spec": spec | ({ASSUMED: amounts} if growth.certain else {})}
-    with suppress(yaml.YAMLError):
-        if text is before and yaml.safe_load(longer := f"{before.rstrip()}\n{lines}") == wanted:
+    with suppress(PolicyError):
+        if text is before and read_to_rewrite(longer := f"{before.rstrip()}\n{lines}") == wanted:
             return longer
-    return HEADER + yaml.safe_dump({**document, "spec": spec}, sort_keys=False) + lines
+    return HEADER + block_yaml({**document, "spec": spec}) + lines
 
 
 def restore(file: Path, before: bytes | None) -> None:

@@ -4,7 +4,6 @@ Settings that cannot be detected are written as commented lines with an explanat
 """
 
 import asyncio
-import math
 import re
 import socket
 from collections import Counter, defaultdict
@@ -13,9 +12,8 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-import yaml
-
 from failover.cli import exit_codes, render
+from failover.cli.advice import with_targets
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.membership.application_names import ProposedName, propose_names
@@ -26,7 +24,8 @@ from failover.cli.membership.application_workloads import (
     propose_workloads,
     split_workloads,
 )
-from failover.cli.membership.joining import cluster_name_of, join
+from failover.cli.membership.context_names import cluster_name_of
+from failover.cli.membership.joining import join
 from failover.cli.membership.permissions import JoinOptions
 from failover.controller.clock import SystemClock
 from failover.kube.joining.owner import OwnedCluster, owners_config
@@ -37,6 +36,7 @@ from failover.model.errors import TargetError
 from failover.model.policy import ClusterEntry, WorkloadRef
 from failover.model.text import join_abbreviated, one_line
 from failover.policy import load
+from failover.policy.yaml_writer import flow_yaml
 
 FLEET = (
     "# Written by `failover init`. Every field: docs/reference/policy.md\n"
@@ -74,7 +74,7 @@ spec:
   mode: recommend
   onShortage: partial
   traffic: adaptive
-  manifests: {name}/         # a folder beside this file, with plain Kubernetes YAML
+  manifests: {folder}/         # a folder beside this file, with plain Kubernetes YAML
   placement: [{{domain: fleet}}]   # every cluster, also those that join later
 """
 NGINX = (
@@ -126,7 +126,7 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
         )
     folder.mkdir(parents=True, exist_ok=True)
     name = fleet or re.sub(r"[^a-z0-9]+", "-", socket.gethostname().lower()).strip("-")[:40] or "fleet"
-    (folder / "fleet.yaml").write_text(FLEET.format(name=name), encoding="utf-8")
+    (folder / "fleet.yaml").write_text(FLEET.format(name=flow_yaml(name)), encoding="utf-8")
     try:
         if example:
             _write_example(folder, example)
@@ -157,8 +157,11 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
         f"policies{'' if fleet else f' of fleet {name}, named after this machine (--fleet sets a different name)'}. "
         "Next:"
     )
-    render.line(f"  failover deploy {example}" if example else "  failover validate --live")
-    render.line("  failover run        # on this machine; `failover install` runs it in the clusters")
+    render.command(f"failover deploy {example}" if example else "failover validate --live", indent="  ")
+    render.command(
+        with_targets("failover run        # on this machine; `failover install` runs it in the clusters"),
+        indent="  ",
+    )
     if found:
         render.paragraph(
             f"Applications that run in several clusters: {', '.join(found)}. Review their files in {folder}."
@@ -170,8 +173,8 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
 
 def _write_example(folder: Path, name: str) -> None:
     (folder / name).mkdir(exist_ok=True)
-    (folder / f"{name}.yaml").write_text(EXAMPLE.format(name=name), encoding="utf-8")
-    (folder / name / "nginx.yaml").write_text(NGINX.format(name=name), encoding="utf-8")
+    (folder / f"{name}.yaml").write_text(EXAMPLE.format(name=flow_yaml(name), folder=name), encoding="utf-8")
+    (folder / name / "nginx.yaml").write_text(NGINX.format(name=flow_yaml(name)), encoding="utf-8")
 
 
 def _endpoints(contexts: list[str], wanted: JoinOptions) -> dict[str, str]:
@@ -267,7 +270,7 @@ def probe_text(proposal: ProposedProbe) -> str:
 
     lines = [f"# {comment}" for comment in comments()]
     if proposal.probe is not None:
-        lines.append(f"{'' if proposal.passes else '# '}probe: {_inline_yaml(dict(proposal.probe))}")
+        lines.append(f"{'' if proposal.passes else '# '}probe: {flow_yaml(dict(proposal.probe))}")
     return "".join(f"  {line}\n" for line in lines)
 
 
@@ -277,25 +280,19 @@ def dns_text(names: Sequence[ProposedName]) -> str:
         return "  # dns: [{name: …}]     # the name that clients use; no Ingress or HTTPRoute has one\n"
     lines = ["# dns:" if all(one.obstacle for one in names) else "dns:"]
     for one in names:
-        entry = f"  - {_inline_yaml(dict(one.entry))}"
+        entry = f"  - {flow_yaml(dict(one.entry))}"
         lines.append(f"# {entry}   # {one_line(one.obstacle)}" if one.obstacle else entry)
     return "".join(f"  {line}\n" for line in lines)
 
 
 def application_text(name: str, workloads: ProposedWorkloads) -> str:
     lines = [
-        f"placement: {_inline_yaml(workloads.placement)}",
+        f"placement: {flow_yaml(workloads.placement)}",
         "workloads:             # an entry without names also covers workloads that are added later",
-        *(f"  - {_inline_yaml(one)}" for one in workloads.entries),
-        *([f"ignoreWorkloads: {_inline_yaml(workloads.ignored)}"] if workloads.ignored else []),
+        *(f"  - {flow_yaml(one)}" for one in workloads.entries),
+        *([f"ignoreWorkloads: {flow_yaml(workloads.ignored)}"] if workloads.ignored else []),
     ]
-    return APPLICATION.format(metadata=_inline_yaml({"name": name})) + "".join(
-        f"  {line}\n" for line in lines
-    )
-
-
-def _inline_yaml(value: object) -> str:
-    return yaml.safe_dump(value, sort_keys=False, default_flow_style=True, width=math.inf).strip()
+    return APPLICATION.format(metadata=flow_yaml({"name": name})) + "".join(f"  {line}\n" for line in lines)
 
 
 def _print_probe_summary(proposals: Mapping[str, ProposedProbe]) -> None:

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.membership.context_names import join_command
 from failover.cli.membership.contexts import find_contexts
 from failover.cli.membership.deployed_objects import read_deployed
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes
@@ -113,8 +114,8 @@ async def _plan_cluster_grant(cluster: OwnedCluster, target: GrantTarget) -> Mis
         )
     if lacking := await lacking_to_add(cluster, addition):
         raise LocalFault(
-            f"you may not {describe_permissions(lacking)[0]}. Ask an administrator to run this command, or run `failover join "
-            f"{target.context} --name {target.name}` to write a file that an administrator can apply"
+            f"you may not {describe_permissions(lacking)[0]}. Ask an administrator to run this command, or run "
+            f"`{join_command(target.context, target.name)}` to write a file that an administrator can apply"
         )
     return addition
 
@@ -136,8 +137,8 @@ def show_grants(grants: Grants, warnings: Iterable[str], output: render.Format) 
             lines += [("    ", f"+ {one}") for one in words]
     limits = (
         f"If the namespace {join_abbreviated(one.unrestorable)} is deleted in cluster {target.name}, "
-        f"failover cannot recreate the objects in it. To allow that, run `failover join {target.context} "
-        f"--name {target.name}`, which adds the required admission policy."
+        f"failover cannot recreate the objects in it. To allow that, run "
+        f"`{join_command(target.context, target.name)}`, which adds the required admission policy."
         for target, one in grants.items()
         if one.unrestorable
     )

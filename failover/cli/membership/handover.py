@@ -5,8 +5,6 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-import yaml
-
 from failover.cli import exit_codes, render
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
@@ -27,6 +25,7 @@ from failover.model.errors import LocalFault, TargetError
 from failover.model.ids import ClusterName
 from failover.model.policy import Policy
 from failover.policy.bundle import documents_by_name
+from failover.policy.yaml_writer import read_to_rewrite
 
 
 def push_cluster_fields(store: Place, wanted: JoinOptions) -> None:
@@ -37,7 +36,7 @@ def push_cluster_fields(store: Place, wanted: JoinOptions) -> None:
     )
     keys += ["holdReplicas"] * (wanted.hold_replicas is not None)
     fetch_policy.cache_clear()
-    held, spec = fetch_policy(store), yaml.safe_load(file.read_bytes())["spec"]
+    held, spec = fetch_policy(store), read_to_rewrite(file.read_text(encoding="utf-8-sig"), str(file))["spec"]
     fields = {key: value for key, value in ({"holdReplicas": False} | spec).items() if key in keys}
     before = documents_by_name(held.bundle, "Cluster").get(name, {}).get("spec", {})
     if not (changed := {key: value for key, value in fields.items() if value != before.get(key)}):

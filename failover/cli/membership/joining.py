@@ -13,13 +13,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from failover.cli import exit_codes, render
 from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.record import Record, read_record
+from failover.cli.membership.context_names import cluster_name_of, join_command
 from failover.cli.membership.endpoint import ensure_responder, private_ranges, resolve_endpoint
 from failover.cli.membership.files import (
     ASSUMED,
@@ -36,6 +35,7 @@ from failover.cli.membership.probe import connection_probe, is_generated_probe, 
 from failover.cli.membership.witnesses import witnesses_set
 from failover.controller.clock import SystemClock
 from failover.kube.capacity.growth import Growth, as_quantities, find_growth
+from failover.kube.connection.files import load as load_kubeconfig
 from failover.kube.connection.responses import MissingPermission
 from failover.kube.joining.owner import (
     NodeLocation,
@@ -50,7 +50,8 @@ from failover.model.observation import Outcome, ProbeResult
 from failover.model.policy import ClusterEntry, Policy
 from failover.model.text import counted, join_abbreviated
 from failover.policy import LoadResult, load
-from failover.policy.fields import NAME_PATTERN
+from failover.policy.path_lists import split_path_list
+from failover.policy.yaml_writer import read_to_rewrite
 from failover.rendering import load_rendered
 from failover.status.document import Status
 
@@ -121,19 +122,6 @@ def join_one(
     return joined.found.uid
 
 
-def cluster_name_of(context: str) -> str:
-    """Derive a cluster name from a context name, such as `arn:aws:eks:eu-west-1:1:cluster/prod` or `gke_project_zone_prod`."""
-    last = context.rpartition("/")[2]
-    if last.startswith("gke_"):
-        last = last.rpartition("_")[2]
-    found = re.sub(r"[^a-z0-9.-]+", "-", last.lower()).strip("-.")[:63]
-    if not re.match(NAME_PATTERN, found):
-        raise Stop(
-            exit_codes.USAGE, f"cannot derive a cluster name from the context {context!r}; add --name NAME"
-        )
-    return found
-
-
 def _policy(place: Place) -> Policy | None:
     """Load the policy, or return None if it is invalid, for example before the first cluster joins."""
     try:
@@ -158,7 +146,7 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
     cluster, wanted, name = member.cluster, member.wanted, member.name
     try:
         found = await cluster.look()
-        _check_identity(member.context, name, found, known)
+        _check_identity(member, found, known)
         way_in = await resolve_endpoint(cluster, wanted.endpoints.get(member.context, wanted.endpoint))
         file = member.place.policies / f"cluster-{name}.yaml"
         if wanted.responder and way_in is None and "endpoint" not in _read_spec(file):
@@ -218,19 +206,45 @@ def _as_witness(member: JoiningCluster) -> AbstractContextManager[None]:
     return witnesses_set(before, (*before.policy.fleet.witnesses, name))
 
 
-def _check_identity(context: str, name: str, found: NodeLocation, known: Mapping[str, str]) -> None:
+def _check_identity(member: JoiningCluster, found: NodeLocation, known: Mapping[str, str]) -> None:
     """Reject a second name for a known cluster, and a different cluster under a known name."""
+    context, name = member.context, member.name
+    clash, hidden_file = _hidden_cluster(member)
     if same := [other for other, uid in known.items() if uid == found.uid and other != name]:
+        remedy = (
+            f"{clash}. To join the cluster of {hidden_file}, run `{join_command(context, name, '--kubeconfig', hidden_file)}`"
+            if clash
+            else f"to join that cluster again, add `--name {same[0]}`"
+        )
         raise LocalFault(
-            f"context {context} points to a cluster that has already joined as {same[0]}; "
-            f"to join that cluster again, add `--name {same[0]}`"
+            f"context {context} points to a cluster that has already joined as {same[0]}; {remedy}"
         )
     if name in known and known[name] != found.uid:
-        named = "" if context == name else f" --name {name}"
         raise LocalFault(
             f"a different cluster has already joined as {name}. To join this cluster under another name, add "
-            f"`--name`. Only if {name} was rebuilt: `failover join {shlex.quote(context)}{named} --rebuilt`"
+            f"`--name`. Only if {name} was rebuilt: `{join_command(context, name, '--rebuilt')}`"
         )
+    if clash:
+        member.news.append(f"Warning: {clash}. So {name} is not the cluster of {hidden_file}.")
+
+
+def _hidden_cluster(member: JoiningCluster) -> tuple[str, str]:
+    """Finds a kubeconfig whose cluster is hidden by an earlier file's of the same name, as kubeadm's always is.
+
+    Returns a clause that says so, and the hidden file; both are "" if there is none.
+    """
+    merged = load_kubeconfig(split_path_list(member.wanted.kubeconfig))
+    used = merged.entry("cluster", merged.entry("context", member.context).text("cluster"))
+    for file in map(str, merged.files):
+        entries = load_kubeconfig([file]).entries
+        other = entries.get(("cluster", used.name))
+        # The user cannot have meant a file that lacks the context.
+        if other and other.text("server") != used.text("server") and ("context", member.context) in entries:
+            return (
+                f"both {used.file} and {file} define the cluster {used.name!r}, and the first file wins",
+                file,
+            )
+    return "", ""
 
 
 # -- the document ------------------------------------------------------------------------------------------------------
@@ -318,7 +332,7 @@ def _with_own_datacenter(member: JoiningCluster, found: NodeLocation) -> NodeLoc
 
 def _read_spec(file: Path) -> dict[str, Any]:
     """The `spec` of a cluster's document; empty without one."""
-    document = yaml.safe_load(file.read_text(encoding="utf-8")) if file.exists() else {}
+    document = read_to_rewrite(file.read_text(encoding="utf-8-sig"), str(file)) if file.exists() else {}
     return dict(document.get("spec") or {})
 
 
@@ -356,7 +370,7 @@ def _write_and_reload(
 
 def _print_join_result(member: JoiningCluster, joined: Joined) -> None:
     """Print the result of the join, with warnings and next steps."""
-    spec, context = joined.spec, member.context
+    spec, again = joined.spec, join_command(member.context, member.name)
     nodes = f", {counted(joined.found.nodes, 'node')}" if joined.found.nodes is not None else ""
     render.line(
         f"{member.name} is a member of the fleet: provider {spec['provider']}, region {spec['region']}{nodes}"
@@ -370,7 +384,7 @@ def _print_join_result(member: JoiningCluster, joined: Joined) -> None:
     elif not spec.get("endpoint"):
         render.paragraph(
             "The cluster has no endpoint yet, so it receives replicas only from `failover deploy`, "
-            f"not in a failover. Once clients can reach the cluster, run `failover join {context} "
+            f"not in a failover. Once clients can reach the cluster, run `{again} "
             f"--endpoint service/{joined.ingress or 'NAMESPACE/NAME'}`",
             indent="  ",
         )
@@ -382,18 +396,21 @@ def _print_join_result(member: JoiningCluster, joined: Joined) -> None:
             indent="  ",
         )
     _warn_about_probe(
-        context, spec, _endpoint_application(joined.result, member.wanted.endpoint), joined.probed
+        again, spec, _endpoint_application(joined.result, member.wanted.endpoint), joined.probed
     )
     for sentence in member.news:
         render.paragraph(sentence, indent="  ")
 
 
 def _warn_about_probe(
-    context: str, spec: Mapping[str, Any], behind: str, probed: ProbeResult | None = None
+    again: str, spec: Mapping[str, Any], behind: str, probed: ProbeResult | None = None
 ) -> None:
-    """Warn of a probe that does not pass, or that will not without replicas. `behind`: the application at the endpoint, "" for none."""
+    """Warn of a probe that does not pass, or that will not without replicas.
+
+    `again`: the command that joins the cluster again. `behind`: the application at the endpoint, "" for none.
+    """
     responder = (
-        f"If no ingress controller answers at the cluster's endpoint, `failover join {context} "
+        f"If no ingress controller answers at the cluster's endpoint, `{again} "
         "--responder` starts small pods that always answer probes."
     )
     outcome, detail = (probed.outcome, probed.detail) if probed is not None else (Outcome.OK, "")

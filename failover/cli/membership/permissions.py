@@ -4,6 +4,7 @@ The permissions cover the local policy folder, the policy that the controllers u
 deployed. Others are revoked. If the user may not grant permissions, a manifest is written for an administrator to apply.
 """
 
+import shlex
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -14,6 +15,7 @@ from typing import Any
 import yaml
 
 from failover.cli import exit_codes
+from failover.cli.advice import with_target
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes, write_atomically, write_private
@@ -117,7 +119,7 @@ async def grant_permissions(
     if found.fleet not in ("", None, fleet):
         raise LocalFault(
             f"the cluster belongs to the fleet {found.fleet!r}. After removing it from that fleet, run `kubectl "
-            f"--context {member.context} delete serviceaccount --namespace failover failover`"
+            f"--context {shlex.quote(member.context)} delete serviceaccount --namespace failover failover`"
         )
     deployed, pushed = member.fleet.deployed, member.fleet.pushed
     sources = [result, _with_new_cluster(name, pushed, result.policy)] if pushed else [result]
@@ -312,10 +314,11 @@ def _needs_an_administrator(
     )
     file = Path(f"failover-rights-{name}.yaml")
     write_atomically(file, text)
+    apply = f"kubectl --context {shlex.quote(context)} apply --server-side --force-conflicts -f {file}"
     return Stop(
         exit_codes.ERROR,
         f"{context} does not let you grant permissions: {error}\n"
         f"{ask}  An administrator of the cluster can grant them by applying this file:\n"
-        f"    kubectl --context {context} apply --server-side --force-conflicts -f {file}\n"
+        f"    {with_target(apply)}\n"
         "  Then type the same command again.",
     )

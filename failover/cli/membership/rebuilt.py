@@ -20,12 +20,13 @@ from failover.cli.exit_codes import RefusedUnchanged, Stop
 from failover.cli.install.record import read_record
 from failover.cli.install.survey import context_of, controller_clusters
 from failover.cli.install.waiting import TELL_AFTER_S, print_wait_once
+from failover.cli.membership.context_names import cluster_name_of
 from failover.cli.membership.contexts import context_by_name
 from failover.cli.membership.endpoint import resolve_endpoint
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes
 from failover.cli.membership.fleet_state import FleetState, read_fleet_state
 from failover.cli.membership.handover import push_cluster_fields, send_kubeconfig
-from failover.cli.membership.joining import cluster_name_of, join_one
+from failover.cli.membership.joining import join_one
 from failover.cli.membership.permissions import JoinOptions
 from failover.cli.run_plan import plan_only
 from failover.controller.clock import SystemClock

@@ -74,4 +74,4 @@ def _show_details(database: DatabaseRow) -> None:
     for one in database["findings"]:
         render.paragraph(one["sentence"], indent="  ")
         for command in one["commands"]:
-            render.line(f"    {command}")
+            render.command(command)

@@ -4,13 +4,11 @@ Each DNS name gets a block with its routing records (`members`), such as one wei
 the policy.
 """
 
-import math
 from typing import Any
-
-import yaml
 
 from failover.cli import render
 from failover.model.text import join_abbreviated, without_name
+from failover.policy.yaml_writer import flow_yaml
 
 INDENT = "  "
 COLUMNS = ("CLUSTER", "IDENTIFIER", "WEIGHT", "SHARE", "ROLE", "TARGET")
@@ -68,11 +66,10 @@ def _show_advice(row: dict[str, Any]) -> None:
     if row["reason"]:
         render.paragraph(render.Coloured(row["reason"], render.Colour.RED), indent=INDENT)
     if row["policy"]:
-        line = yaml.safe_dump(row["policy"], default_flow_style=True, sort_keys=False, width=math.inf)
         render.line(
             f"{INDENT}{'use this entry instead' if row['reason'] else 'add this under `dns` of its Application'}:"
         )
-        render.line(f"{INDENT * 2}- {line.strip()}")
+        render.line(f"{INDENT * 2}- {flow_yaml(row['policy'])}")
     if row["terraform"]:
         render.line(
             f"{INDENT}if Terraform manages this DNS name, add this to each {row['terraform']['resource']}:"

@@ -3,6 +3,7 @@
 from typing import Any
 
 from failover.cli import render
+from failover.cli.advice import with_target
 from failover.cli.refusals import refusal_text
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.plan import show_plan
@@ -48,7 +49,7 @@ def write_drills(rows: list[dict[str, Any]], output: render.Format) -> None:
     if render.data(rows, output):
         return
     if not rows:
-        render.line("no drill has run yet: start one with `failover drill run`")
+        render.paragraph("no drill has run yet: start one with `failover drill run`")
         return
     render.table(
         ["DRILL", "BEGAN (UTC)", "DOMAIN", "HOW", "BY", "OUTCOME", "WHY"],
@@ -117,6 +118,5 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
     if made.runs:
         render.paragraph(f"runs {', '.join(made.runs)}: {counted(made.changes, 'change')}")
     render.paragraph(f"policy {made.generation}, journal entries {made.first_entry} to {made.last_entry}")
-    render.line(
-        f"to check these journal entries: failover audit verify --anchor {made.last_entry}:{made.hash}"
-    )
+    verify = with_target(f"failover audit verify --anchor {made.last_entry}:{made.hash}")
+    render.line(f"to check these journal entries: {verify}")

@@ -54,7 +54,7 @@ def write_incident_report(made: IncidentReport, objectives: Sequence[ObjectiveRe
     for matter in made.still_open:
         render.paragraph(matter.text, indent="  ")
         if matter.command:
-            render.line(f"    {matter.command}")
+            render.command(matter.command)
     render.line("\ntimeline (UTC):")
     for event in made.timeline if wide else wording.short_timeline(made):
         head = f"{wording.clock(made, event.at)}  {event.kind:<10}  "

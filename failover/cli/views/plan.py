@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from failover.cli import render
+from failover.cli.advice import with_target
 from failover.cli.refusals import REFUSED, also_overridden_lines, refusal_text
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import plan_title, record_change, step_subject, workload
@@ -71,7 +72,7 @@ def _notes_and_refusals(answer: Row, heading: str) -> None:
     elif command:
         lines = [
             *also_overridden_lines(reasons),
-            f"to also move the applications that are left out or waiting: {command}",
+            f"to also move the applications that are left out or waiting: {with_target(command)}",
         ]
     else:
         return

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from failover.cli import clock, render
+from failover.cli.advice import with_target
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.ages import age
 from failover.cli.views.status_applications import affected_applications, application_lines
@@ -78,7 +79,7 @@ def _screen_lines(status: Status, user: User | None, screen: render.Screen) -> l
         "note": len(notes) + len(entries[max(len(blocks), len(causes)) :]),
     }
     counts = ", ".join(counted(number, f"more {noun}") for noun, number in rest.items() if number)
-    last = f"{counts or 'Details'}: failover status -o wide"
+    last = f"{counts or 'Details'}: {with_target('failover status -o wide')}"
     return [*(line for part in (top, body, table) if part for line in (*part, "")), *fleet, last]
 
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from failover.cli import clock, render
+from failover.cli.advice import with_target, with_targets
 from failover.cli.render import Colour
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.text import join_abbreviated, one_line
@@ -59,14 +60,14 @@ class ScreenEntry:
             found += wrap_text(f"Only {self.unless}:", width)
         found += [
             render.paint(one, Colour.BOLD, screen)
-            for one in _wrap_command(self.command + self.overrides, width)
+            for one in _wrap_command(with_target(self.command + self.overrides), width)
         ]
         return [(indent if at else self.mark.ljust(len(indent))) + one for at, one in enumerate(found)]
 
 
 def wrap_text(text: str, width: int | None, lines_max: int | None = None) -> list[str]:
     """Wrap a text, and end it with `…` if it needs more than `lines_max`. A command in backticks is whole or absent."""
-    words = _TEXT_WORD.findall(one_line(text))
+    words = _TEXT_WORD.findall(with_targets(one_line(text)))
     if width is None:
         return _fill(words, None)
 

@@ -159,7 +159,7 @@ def _summary(status: Status, user: User | None, errors: QuotedErrors) -> None:
     for task in found:
         render.paragraph(errors.once(task.condition.sentence), indent="  ", hanging="")
         for command in task.commands:
-            render.line(f"    {command}")
+            render.command(command)
         for text in (*task.later, *unexplained_overrides(task.condition.commands, task.condition.sentence)):
             render.paragraph(text, indent="  ", hanging="")
     told = _notes(status, conditions, tasks={one.condition.code for one in found})

@@ -18,6 +18,7 @@ from failover.execution.guards.admission import is_automatic
 from failover.execution.runs.outcome import is_refused_everywhere
 from failover.model.errors import UsageError
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.images import invalid_image_warnings
 from failover.model.objects import (
     ClusterObjects,
     ObjectRef,
@@ -213,16 +214,34 @@ def snapshot_for_request(
 
 
 def with_last_deploy(plan: Plan, context: Context, actor: str) -> Plan:
-    """Add notes to a deploy plan: who deployed last, and whose deploys it would undo."""
+    """Add notes to a deploy plan: who deployed last, whose deploys it would undo, and which images cannot start."""
     if plan.run_kind is not RunKind.DEPLOY or is_automatic(actor):
         return plan
     parts = (
         replace(
-            part, notes=(*_last_deploy_notes(context, part.application, part.release, actor), *part.notes)
+            part,
+            notes=(
+                *_last_deploy_notes(context, part.application, part.release, actor),
+                *_image_warnings(context, part),
+                *part.notes,
+            ),
         )
         for part in plan.applications
     )
     return replace(plan, applications=tuple(parts))
+
+
+def _image_warnings(context: Context, part: ApplicationPlan) -> Iterator[str]:
+    release = context.releases.wanted.get(part.application)
+    # A rollback deploys another version than the manifests have.
+    if release is None or release.version != part.release:
+        return
+    digests = {item.digest: item.ref for items in release.clusters.values() for item in items}
+    yield from dict.fromkeys(
+        f"warning: {ref}: {sentence}"
+        for digest, ref in digests.items()
+        for sentence in invalid_image_warnings(context.releases.body(digest) or "")
+    )
 
 
 def _last_deploy_notes(

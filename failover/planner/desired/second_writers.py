@@ -4,6 +4,7 @@ For example, a person starts the workload in `west` while `east` is down, and th
 reports this as drift, with a command that stops one instance.
 """
 
+import shlex
 from collections.abc import Iterator
 
 from failover.model.ids import ClusterName
@@ -81,4 +82,4 @@ def _stop_order(
 def _stop_command(fleet: FleetView, workload: Workload, cluster: ClusterName) -> str:
     ref, context = workload.ref, fleet.entries[cluster].access.context or cluster
     kind = f"{ref.api.plural}.{ref.api.group}" if ref.custom is not None else ref.object_kind.lower()
-    return f"kubectl --context {context} --namespace {ref.namespace} scale {kind}/{ref.name} --replicas=0"
+    return f"kubectl --context {shlex.quote(context)} --namespace {ref.namespace} scale {kind}/{ref.name} --replicas=0"

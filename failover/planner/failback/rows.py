@@ -55,11 +55,12 @@ def placement_rows(fleet: FleetView, target: Target) -> Iterator[Placement]:
 def notes_of(fleet: FleetView, application: Application, target: Target) -> Iterator[str]:
     """Yield notes on where the workload will not return to its baseline replicas, and warnings to read before it returns."""
     ref, changes = target.ref, {one.cluster: one for one in changes_of(fleet, target)}
+    replacing = {cluster for cluster, row in target.replicas.clusters.items() if row.added > 0}
     for cluster, goal in target.goal.items():
         state, row = fleet.state(cluster, ref), target.replicas.at(cluster)
         if state is None:
             continue
-        if cluster in failback_clusters(fleet) and state.wanted and row.resting:
+        if cluster in failback_clusters(fleet) and state.wanted and row.resting and replacing - {cluster}:
             yield (
                 f"the returning cluster {cluster} runs {state.wanted} replicas of {ref} again, so the fleet has "
                 "extra replicas until their replacements in other clusters are removed"

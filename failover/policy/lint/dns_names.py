@@ -52,12 +52,12 @@ def check_dns_name(
     if any(is_scratch(name, apex) for apex in known.zones.values() if apex):
         yield item.marked.problem(
             (*path, "name"),
-            f"DNS names under {SCRATCH} are reserved for the test records of `failover dns selftest`: choose another name",
+            f"DNS names under {SCRATCH} are reserved for the test records of `dns selftest`: choose another name",
         )
     if number == 0 and item.document.metadata.name == SCRATCH:
         yield item.marked.problem(
             ("metadata", "name"),
-            "this application name is reserved for `failover dns selftest`, which "
+            "this application name is reserved for `dns selftest`, which "
             "writes a TXT record for that name: choose another name",
         )
     if name.startswith(BASELINE_TXT_LABEL):

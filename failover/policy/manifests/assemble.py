@@ -9,10 +9,12 @@ import json
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.images import invalid_image_warnings
 from failover.model.objects import JobScope, Manifest, Manifests, ObjectRef, Traits
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Problem
@@ -104,6 +106,7 @@ def _build_manifests(
     bodies = _ManifestBuilder(made, index, scopes, whole=whole)
     objects = [bodies.manifest(read) for read in made.written.values()]
     made.note(bodies.problems)
+    made.note(list(_image_warnings(made, objects)))
     once, problems = single_cluster_cron_jobs(
         objects,
         scopes,
@@ -129,6 +132,14 @@ def _build_manifests(
         ordered = tuple(sorted(marked, key=lambda one: one.ref.rank))
         made.manifests = Manifests(application=made.name, objects=ordered, clusters=made.clusters)
     return made
+
+
+def _image_warnings(made: AssembledManifests, objects: list[Manifest]) -> Iterator[Problem]:
+    for manifest in objects:
+        # A placeholder does no harm if overrides replace it in every cluster.
+        bodies = dict.fromkeys([manifest.body_at(cluster) for cluster in made.clusters] or [manifest.body])
+        for sentence in dict.fromkeys(chain.from_iterable(map(invalid_image_warnings, bodies))):
+            yield made.written[manifest.ref].written.problem((), sentence, warning=True)
 
 
 def _clusters(item: Parsed, index: FleetIndex | None) -> tuple[ClusterName, ...]:

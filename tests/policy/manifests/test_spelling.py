@@ -98,3 +98,20 @@ def test_a_command_that_reads_manifests_and_opens_clusters_does_not_import_the_m
         "failover.rendering.load_rendered(pathlib.Path(sys.argv[1])); sys.exit('kubernetes' in sys.modules)"
     )
     subprocess.run([sys.executable, "-c", code, policies(tmp_path, DEPLOYMENT)], check=True)
+
+
+@pytest.mark.parametrize(
+    ("image", "remedy"),
+    [
+        ("web:2.0180612e+13", "put the tag in quotes"),
+        ("Shop/Web:1", "lower case"),
+        ("ada:secret@host/web", "REGISTRY"),
+    ],
+)
+def test_an_invalid_image_name_gets_a_warning_that_does_not_quote_it(
+    tmp_path: Path, image: str, remedy: str
+) -> None:
+    (warning,) = warnings(tmp_path, DEPLOYMENT.replace("web:1", image))
+    assert "container main" in warning
+    assert remedy in warning
+    assert image not in warning
