@@ -65,7 +65,7 @@ def _votes(state: HealthState, policy: Policy, subject: Subject, address: str, n
             continue
         if address != address_of(subject):
             yield from _vote_among_others(series, address, timing)
-        elif _has_a_way_in(state, policy, seat.vantage, address):
+        elif _has_a_way_in(state, policy, seat.vantage, subject):
             cluster = _series(state, Subject(cluster=subject.cluster)).get(seat.vantage)
             yield Vote.UNKNOWN if cluster is not None and cluster.failures else series.vote(now.mono, timing)
 
@@ -88,14 +88,20 @@ def _vote_among_others(series: Series, address: str, timing: Timing) -> Iterator
         yield Vote.DOWN if streak.failures >= timing.fall and not streak.successes else Vote.UNKNOWN
 
 
-def _has_a_way_in(state: HealthState, policy: Policy, vantage: VantageName, address: str) -> bool:
-    """Whether the vantage has ever reached an endpoint of a DNS name with this address. An internal ingress may admit no vantage."""
+def _has_a_way_in(state: HealthState, policy: Policy, vantage: VantageName, subject: Subject) -> bool:
+    """Whether the vantage has ever reached an endpoint of a DNS name that this probe judges.
+
+    An internal ingress may admit no vantage, or admit them only on another application's port.
+    """
+    fleet, address = policy.fleet, address_of(subject)
     peers = (
-        _series(state, endpoint_subject(cluster, other)).get(vantage)
+        _series(state, endpoint_subject(application, fleet.cluster(cluster), other)).get(vantage)
         for application in policy.applications
+        if endpoint_subject(application, fleet.cluster(subject.cluster), address) == subject
         for name in application.dns
         if any(address in way.probed for _, way in name.endpoints)
         for cluster, way in name.endpoints
+        if cluster in fleet.region_of
         for other in way.probed
     )
     return any(one is not None and one.last_success is not None for one in peers)

@@ -16,14 +16,23 @@ from failover.model.zones import DNSName, NameEndpoint
 ENDPOINT_PREFIX = "endpoint/"
 
 
-def endpoint_subject(cluster: ClusterName, address: str) -> Subject:
-    """The subject of the probe of one address of a DNS name's own endpoint. No application can have its name."""
-    return Subject(cluster=cluster, application=ApplicationName(ENDPOINT_PREFIX + address))
+def endpoint_subject(application: Application, entry: ClusterEntry, address: str) -> Subject:
+    """The subject of the probe that judges one address of a DNS name's own endpoint for this application.
+
+    The probe only opens a TCP connection, so applications share it if they use the same port. No application can have
+    its name, such as `endpoint/192.0.2.7/443`.
+    """
+    name = f"{ENDPOINT_PREFIX}{address}/{endpoint_port(application, entry)}"
+    return Subject(cluster=entry.name, application=ApplicationName(name))
+
+
+def endpoint_port(application: Application, entry: ClusterEntry) -> int:
+    return (application.data_probe or entry.data_probe).port
 
 
 def address_of(subject: Subject) -> str:
     """The address of an `endpoint_subject`; "" for any other subject."""
-    return (subject.application or "").partition(ENDPOINT_PREFIX)[2]
+    return (subject.application or "").partition(ENDPOINT_PREFIX)[2].partition("/")[0]
 
 
 def endpoint_of(name: DNSName, entry: ClusterEntry) -> NameEndpoint:

@@ -12,7 +12,13 @@ from failover.model.addresses import is_address
 from failover.model.checks import host_of
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.drills import DrillBegan
-from failover.model.endpoints import endpoint_of, endpoint_subject, is_reachable, probed_targets
+from failover.model.endpoints import (
+    endpoint_of,
+    endpoint_port,
+    endpoint_subject,
+    is_reachable,
+    probed_targets,
+)
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.kept_connections import KeptTarget
 from failover.model.observation import ClusterAddresses, ProbeDefinition, ProbeKind, Signal
@@ -103,7 +109,7 @@ def _at_own_endpoint(
 
 
 def _endpoint_probes(policy: Policy) -> Iterable[ProbeDefinition]:
-    """One TCP probe for each address of the DNS names' own endpoints, however many names share it. It sends no request."""
+    """One TCP probe for each address and port of the DNS names' own endpoints, however many share it. It sends no request."""
     fleet, found = policy.fleet, dict[Subject, ProbeDefinition]()
     for application in (one for one in policy.applications if one.checked):
         for cluster, way in (
@@ -112,11 +118,11 @@ def _endpoint_probes(policy: Policy) -> Iterable[ProbeDefinition]:
             entry = fleet.cluster(cluster)
             for address in (one for one in way.probed if one not in entry.endpoint.probed):
                 probe = ProbeDefinition(
-                    subject=endpoint_subject(cluster, address),
+                    subject=endpoint_subject(application, entry, address),
                     signal=Signal.DATA_PLANE,
                     probe=ProbeKind.TCP,
                     address=address,
-                    port=(application.data_probe or entry.data_probe).port,
+                    port=endpoint_port(application, entry),
                     interval_s=fleet.timing.interval_s,
                     timeout_s=fleet.timing.timeout_s,
                 )

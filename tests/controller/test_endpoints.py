@@ -10,9 +10,10 @@ from failover.lab.virtual import run_virtual
 from failover.model.drills import DrillOutcome
 from failover.model.endpoints import with_name_endpoints
 from failover.model.errors import Refused
+from failover.model.ids import ApplicationName
 from failover.model.journal import RunState
-from failover.model.observation import Outcome, ProbeDefinition, ProbeResult, Signal
-from failover.model.policy import OnShortage, Policy
+from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult, Signal
+from failover.model.policy import DataProbe, OnShortage, Policy
 from failover.model.records import RecordSet, RecordType
 from failover.model.zones import NameEndpoint
 from failover.probes.prober import merge
@@ -28,7 +29,7 @@ DEAD = ProbeResult(outcome=Outcome.REFUSED)
 
 
 class AddressFleet(DatabaseFleet):
-    """`results`: what an address gives every vantage, or one (vantage, address), instead of its cluster's answer."""
+    """`results`: what an address gives every vantage, one (vantage, address) or one (address, port), instead of its cluster's answer."""
 
     def __init__(self, policy: Policy) -> None:
         super().__init__(policy)
@@ -43,9 +44,11 @@ class AddressFleet(DatabaseFleet):
             if definition.signal is Signal.CONTROL_PLANE or not result.outcome.is_success:
                 return result
             each = (definition.address, *definition.more_addresses)
-            return merge(
-                each, [self.results.get((vantage, one), self.results.get(one, result)) for one in each]
-            )
+            answers = []
+            for address in each:
+                keys = ((vantage, address), (address, definition.port), address)
+                answers.append(next((self.results[key] for key in keys if key in self.results), result))
+            return merge(each, answers)
 
         prober._send = send
         return prober
@@ -68,7 +71,7 @@ def play(
     values: tuple[str, ...] = V4,
     *,
     weight: int = 0,
-    dead: tuple[str, ...] = (),
+    dead: tuple[object, ...] = (),
 ) -> None:
     async def whole() -> None:
         fleet = AddressFleet(policy)
@@ -201,6 +204,43 @@ def test_a_dead_second_ingress_leaves_by_a_sync(weight: int) -> None:
         assert not (await fleet.sync()).get("run")
 
     play(story, second_ingress(weighted=bool(weight)), SECOND, weight=weight, dead=SECOND[:1])
+
+
+def shared_ingress(*, other_first: bool) -> Policy:
+    """`shop` shares its second ingress with an application whose probe uses port 8443."""
+    policy = second_ingress()
+    (shop,) = policy.applications
+    other = replace(
+        shop,
+        name=ApplicationName("other"),
+        workloads=(),
+        dns=(replace(shop.dns[0], name=f"other.{NAME}"),),
+        data_probe=DataProbe(probe=ProbeKind.TCP, port=8443),
+    )
+    return replace(policy, applications=(other, shop) if other_first else (shop, other))
+
+
+@pytest.mark.parametrize("other_first", [True, False])
+def test_a_closed_port_of_a_shared_ingress_fails_only_its_own_application(other_first: bool) -> None:
+    async def story(fleet: AddressFleet) -> None:
+        fleet.results[SECOND[0], 8443] = DEAD
+        await fleet.until(lambda: fleet.controller.context.judgement.dead_addresses, seconds=40, step=1)
+        await fleet.sync()
+        assert fleet.held() == SECOND
+        fleet.results = {(SECOND[1], fleet.policy.fleet.clusters[1].data_probe.port): DEAD}
+        await fleet.until(lambda: "address-down" in fleet.pages(), seconds=60, step=1)
+        await fleet.sync()
+        assert fleet.held() == SECOND[::2]
+
+    play(story, shared_ingress(other_first=other_first), SECOND)
+
+
+def test_a_port_that_admits_no_vantage_is_not_dead_because_another_port_answers() -> None:
+    async def story(fleet: AddressFleet) -> None:
+        await fleet.clock.sleep(60)
+        assert not fleet.controller.context.judgement.dead_addresses
+
+    play(story, shared_ingress(other_first=False), SECOND, dead=tuple((address, 8443) for address in SECOND))
 
 
 def test_a_cluster_keeps_its_old_endpoint_while_the_new_one_is_dead() -> None:

@@ -34,12 +34,12 @@ def dead_address_rows(
             failing = {
                 value
                 for other in policy.fleet.clusters
-                for value in dead_values(judgement, application.name, name, other)
+                for value in dead_values(judgement, application, name, other)
             }
             spare = any(
                 set(name_values(name, policy.fleet.cluster(other))) - failing for other in name.clusters
             )
-            for one in dead_addresses_of(judgement, application.name, entry.name):
+            for one in dead_addresses_of(judgement, application, entry):
                 row, leading = rows[one.address], held.intersection(_values_leading_to(one, name, entry))
                 if leading and application.name not in row["applications"]:
                     row["applications"].append(application.name)

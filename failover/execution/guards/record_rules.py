@@ -341,7 +341,7 @@ def _dead_values(
     return {
         one
         for entry in entries
-        for one in dead_values(judgement, application.name, name, entry, starting=starting)
+        for one in dead_values(judgement, application, name, entry, starting=starting)
     }
 
 

@@ -3,8 +3,8 @@
 from collections.abc import Collection, Iterator
 
 from failover.model.dns_names import canonical_value
-from failover.model.endpoints import address_of, endpoint_of, endpoint_values
-from failover.model.ids import ApplicationName, ClusterName
+from failover.model.endpoints import endpoint_of, endpoint_subject, endpoint_values
+from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, ClusterEntry
 from failover.model.verdict import DeadAddress, Judgement
@@ -13,19 +13,20 @@ from failover.planner.fleet_view import FleetView
 
 
 def dead_addresses_of(
-    judgement: Judgement, application: ApplicationName, cluster: ClusterName
+    judgement: Judgement, application: Application, entry: ClusterEntry
 ) -> Iterator[DeadAddress]:
-    """The cluster's dead addresses, without those that only another application's probe found."""
-    for one in judgement.dead_addresses:
-        if one.subject.cluster == cluster and (
-            one.subject.application in (None, application) or address_of(one.subject)
+    """The cluster's dead addresses, without those that only another application's probe or port found."""
+    for dead in judgement.dead_addresses:
+        if dead.subject.cluster == entry.name and (
+            dead.subject.application in (None, application.name)
+            or dead.subject == endpoint_subject(application, entry, dead.address)
         ):
-            yield one
+            yield dead
 
 
 def dead_values(
     judgement: Judgement,
-    application: ApplicationName,
+    application: Application,
     name: DNSName,
     entry: ClusterEntry,
     *,
@@ -35,7 +36,7 @@ def dead_values(
 
     `starting`: the application has had no ready replica there. Its own load balancer then fails as a whole, which proves nothing.
     """
-    dead = {one.address for one in dead_addresses_of(judgement, application, entry.name)}
+    dead = {one.address for one in dead_addresses_of(judgement, application, entry)}
     if not dead:
         return frozenset()
     way = endpoint_of(name, entry)
@@ -61,7 +62,7 @@ def failing_values(fleet: FleetView, name: DNSName) -> frozenset[str]:
         for cluster in {one.subject.cluster for one in judgement.dead_addresses} & fleet.entries.keys()
         for value in dead_values(
             judgement,
-            application.name,
+            application,
             name,
             fleet.entries[cluster],
             starting=_is_starting(fleet, application, cluster),
