@@ -34,8 +34,10 @@ def backup(place: Place, target: Path, keep: int | None) -> None:
             with suppress(Stop):
                 watcher.call(api.BACKUP_RESULT, api.BackupResult(error=stop.sentence), patient=False)
         raise
-    if watcher:
-        watcher.call(api.BACKUP_RESULT, api.BackupResult())
+    if watcher and watcher.call(api.BACKUP_RESULT, api.BackupResult()).get("recorded") is False:
+        render.print_message(
+            "`failover status` may not show this backup: the controller knows of no new download"
+        )
 
 
 def _write_and_prune(source: Remote | Path, target: Path, keep: int | None) -> None:

@@ -95,3 +95,4 @@ class BackupRow(TypedDict):
     failed_at: str | None
     error: str
     restore: str
+    fetched_at: NotRequired[str | None]

@@ -69,17 +69,23 @@ class StoreReads:
         found = await self._store.get(f"{TRAFFIC_KEY}/{slot}" if slot else TRAFFIC_KEY)
         return (found or (0, "null"))[1].encode()
 
-    async def backup(self) -> bytes:
-        return await asyncio.get_running_loop().run_in_executor(
-            self._slow, lambda: msgspec.json.encode(read_from(self._state, contents_of))
-        )
+    async def backup(self) -> tuple[bytes, int]:
+        """Return the store's documents, and the number of the last journal entry at that moment."""
 
-    async def segment(self, after: int) -> bytes:
-        """Return the next compressed batch of journal entries after entry `after`, for a remote backup."""
+        def encoded() -> tuple[bytes, int]:
+            contents = read_from(self._state, contents_of)
+            return msgspec.json.encode(contents), contents.head
 
-        def encoded() -> bytes:
+        return await asyncio.get_running_loop().run_in_executor(self._slow, encoded)
+
+    async def segment(self, after: int) -> tuple[bytes, int]:
+        """Return the next compressed batch of journal entries after entry `after`, and its last entry's number or 0."""
+
+        def encoded() -> tuple[bytes, int]:
             found = read_from(self._state, lambda store: next_segment(store, min(max(after, 0), 2**62)))
-            return msgspec.json.encode({"segment": found and text_of_segment(found)})
+            return msgspec.json.encode(
+                {"segment": found and text_of_segment(found)}
+            ), found.last if found else 0
 
         return await asyncio.get_running_loop().run_in_executor(self._slow, encoded)
 

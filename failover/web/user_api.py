@@ -162,6 +162,8 @@ class UserApi:
                 429,
                 f"too many concurrent commands: {user.name} has {COMMANDS_PER_USER} commands under way already",
             )
+        if route is api.BACKUP_RESULT:
+            self._controller.backups.note_peers(self._controller.peers.backups().values())
         self._under_way[user.name] += 1
         try:
             fields = await body_of(request, api.SMALL_BYTES if user.role is Role.VIEWER else route.bytes_max)
@@ -183,9 +185,15 @@ class UserApi:
             return await self._reads.checkpoint()
         try:
             if isinstance(request, api.After):
-                return await self._reads.segment(request.after)
+                entries, last = await self._reads.segment(request.after)
+                if user is BACKUP_JOB:
+                    await controller.backups.note_entries(request.after, last)
+                return entries
             if route is api.BACKUP:
-                return await self._reads.backup()
+                documents, last = await self._reads.backup()
+                if user is BACKUP_JOB:
+                    await controller.backups.note_documents(last)
+                return documents
         except StoreDoubt as error:  # unlike 503, this status makes no client retry
             raise Rejection(422, str(error)) from None
         if route is not api.HELLO:

@@ -5,6 +5,8 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
@@ -13,6 +15,7 @@ import pytest
 from failover.model import api
 from failover.status.of_backups import backup_conditions
 from failover.store.backups import backups_in, verified_head
+from failover.store.segments import parse_segment
 from tests.remote.laptops import ask
 from tests.support.shop import Shop, Status
 
@@ -77,6 +80,65 @@ def test_a_failure_is_shown_until_the_next_success(shop: Shop, tmp_path: Path) -
     due = datetime.fromisoformat(status["backups"][0]["due_at"])
     later = [codes(status | {"at": (due + timedelta(minutes=late)).isoformat()}) for late in (9, 11)]
     assert (due.hour, later) == (3, [[], ["backup-overdue"]])
+
+
+def reports_success(shop: Shop) -> bool:
+    status, answer = ask(shop, TOKEN, api.BACKUP_RESULT)
+    assert status == 200
+    return bool(answer["recorded"])
+
+
+def fetch_journal(shop: Shop, after: int, head: int) -> None:
+    while after < head:
+        answer = ask(shop, TOKEN, replace(api.SEGMENT, name=f"segment?after={after}"))[1]
+        after = parse_segment(answer["segment"]).last
+
+
+def test_only_a_whole_download_counts_as_a_backup_and_only_once(shop: Shop) -> None:
+    ask(shop, TOKEN, api.BACKUP_RESULT, {"error": "failed"})
+    assert not reports_success(shop)
+    head = ask(shop, TOKEN, api.BACKUP)[1]["head"]
+    assert head > 0
+    assert not reports_success(shop), "it lacks the journal"
+    fetch_journal(shop, 1, head)
+    assert not reports_success(shop), "it lacks the first entry"
+    shop.until(lambda status: codes(status) == ["backup-failed"])
+    fetch_journal(shop, 0, head)
+    assert [reports_success(shop), reports_success(shop)] == [True, False]
+    shop.until(lambda status: not codes(status))
+
+
+def test_a_download_outlasts_restarts_of_its_controller(shop: Shop, settings: Path) -> None:
+    def restart() -> None:
+        shop.lab.kill("controller")
+        shop.lab.start_controller(
+            policy=["--policies", str(shop.lab.policies), "--backup-settings", str(settings)]
+        )
+        shop.until(lambda _: answers())
+
+    def answers() -> bool:
+        with suppress(OSError):
+            return ask(shop, TOKEN, api.HELLO)[0] == 200
+        return False
+
+    head = ask(shop, TOKEN, api.BACKUP)[1]["head"]
+    restart()
+    fetch_journal(shop, 0, head)
+    restart()
+    assert reports_success(shop)
+
+
+@pytest.mark.parametrize(
+    ("error", "reason"),
+    [
+        ("/backups cannot be written: database or disk is full. Call 555-0100", "its volume is full"),
+        ("All is lost. Call 555-0100", "its job's log says why"),
+    ],
+)
+def test_the_words_of_the_token_reach_nobody(shop: Shop, error: str, reason: str) -> None:
+    ask(shop, TOKEN, api.BACKUP_RESULT, {"error": error})
+    status = shop.until(lambda status: status["backups"][0]["error"] == reason)
+    assert "555-0100" not in str(status)
 
 
 def test_a_restore_is_named_while_its_note_exists(shop: Shop, settings: Path) -> None:
