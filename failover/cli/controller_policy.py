@@ -6,7 +6,7 @@ controller's machine. A `seed` is a folder that becomes the first revision if th
 
 import asyncio
 from collections.abc import Callable, Collection
-from contextlib import AbstractAsyncContextManager
+from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from random import SystemRandom
@@ -20,6 +20,7 @@ from failover.controller.policies.stored_policy import (
     STORE,
     PolicyRevision,
     StoredPolicySource,
+    read_bundle,
     revisions_in,
     save_confinement,
     save_revision,
@@ -32,7 +33,7 @@ from failover.model.ports import ReplicatedStore, Store
 from failover.model.reasons import Problem
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, bundle_of
-from failover.policy.confinement import Confinement
+from failover.policy.confinement import Confinement, load_bundle
 from failover.policy.teams.review import invalidated_pushes
 from failover.rendering import load_rendered
 from failover.store.schema import CONFINEMENT_FILE
@@ -162,7 +163,12 @@ async def store_policy(
     await releases.make_key(store, SystemRandom())
     bundle = bundle_of(result, folder, releases.key)
     whole = replace(bundle, teams=await TeamStore(store).pushes())
-    if undone := invalidated_pushes(None, whole, validate):
+    before = None
+    if whole.teams and number > 1:
+        # What a push already exceeded under the stored policy is not the folder's fault, and must not block a restore.
+        with suppress(PolicyError):
+            before = load_bundle(replace(await read_bundle(store, number - 1), teams=whole.teams))
+    if undone := invalidated_pushes(before, whole, validate):
         raise PolicyError(
             Problem(
                 file=str(folder),

@@ -444,6 +444,8 @@ class Application:
     deleted: tuple[WorkloadRef, ...] = later(())
     """Selected workloads that only a lost cluster still has, because a release has deleted or renamed them since."""
     selection_gaps: tuple[SelectionGap, ...] = later(())
+    left_out: tuple[str, ...] = later(())
+    """A sentence for each workload or DNS name of the team's stored push that the platform did not give to the team."""
 
     @property
     def entries(self) -> tuple[Workload, ...]:

@@ -44,10 +44,13 @@ from failover.policy.parsing import parse
 from failover.policy.read_documents import ReadDocuments
 from failover.policy.teams.overlay import Team, manifests_of, teams_of, with_objects
 from failover.policy.teams.push import TeamPush
+from failover.policy.teams.reach import Reach
 
 PROBLEMS_MAX = 200
 """The most problems reported at once; a longer list would not help."""
 SENTENCE_MAX = 500
+_Excess = Mapping[ApplicationName, Sequence[str]]
+"""`Application.left_out`, by application."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,6 +78,7 @@ class LoadResult:
     texts: Mapping[str, str] = field(default_factory=dict)
     teams: Mapping[ApplicationName, Team] = field(default_factory=dict)
     """The applications that are open to team pushes."""
+    reach: Reach = field(default_factory=lambda: Reach((), {}, ()), compare=False, repr=False)
 
 
 def load_directory(directory: Path) -> Policy:
@@ -140,14 +144,15 @@ def load_texts(
         found = LoadedManifests(
             manifests=kept, workloads={name: _workloads_in(one) for name, one in kept.items()}
         )
-        parsed, teams = _add_teams(parsed, read, found, root)
+        parsed, teams, reach, excess = _add_teams(parsed, read, found, root)
         return LoadResult(
-            policy=_compile_and_check(parsed, found.workloads, root),
+            policy=_compile_and_check(parsed, found.workloads, excess, root),
             warnings=warnings,
             files=tuple(sorted(texts)),
             manifests=found.manifests,
             manifest_problems=found.problems,
             teams=teams,
+            reach=reach,
         )
 
 
@@ -167,23 +172,31 @@ def _workloads_in(manifests: Manifests) -> tuple[WorkloadRef, ...]:
 
 def _add_teams(
     parsed: list[Parsed], read: ReadDocuments, found: LoadedManifests, place: Path
-) -> tuple[list[Parsed], dict[ApplicationName, Team]]:
-    """Adds the teams' manifests to `found`, and returns the documents with the teams' fields. Raises PolicyError."""
+) -> tuple[list[Parsed], dict[ApplicationName, Team], Reach, _Excess]:
+    """Adds the teams' manifests to `found`, and returns the documents with the teams' fields. Raises PolicyError.
+
+    Also returns `teams` and `reach` for `LoadResult`, and what was left out of the pushes.
+    """
     teams = teams_of(parsed, read.pushes)
     if merged := {id(team.platform): team.merged for team in teams if team.push}:
-        parsed = with_default_zones([merged.get(id(item), item) for item in parsed])
-        checked = _limit_problems(check_all(parsed, vantages_follow=read.vantages_follow))
+        whole = with_default_zones([merged.get(id(item), item) for item in parsed])
+        checked = _limit_problems(check_all(whole, vantages_follow=read.vantages_follow))
         if problems := [problem for problem in checked if not problem.warning]:
             raise _policy_error(problems, place)
         index = FleetIndex(compile_fleet(documents_of(parsed, FleetDocument)[0]))
         teams = [with_objects(team, index) for team in teams]
     platform = dict(found.manifests)
-    for team in teams:
+    reach, excess = Reach(parsed, platform, teams), dict[ApplicationName, list[str]]()
+    for team in (team for team in teams if team.push):
+        merged[id(team.platform)], left_out, excess[team.name] = reach.narrowed(team)
         if (manifests := manifests_of(team, platform)) is not None:
-            found.manifests[team.name], found.workloads[team.name] = manifests, _workloads_in(manifests)
+            found.manifests[team.name] = manifests
+            found.workloads[team.name] = tuple(ref for ref in _workloads_in(manifests) if ref not in left_out)
         elif team.assembled is not None:
             found.problems[team.name] = tuple(sort_problems(team.assembled.problems))
-    return parsed, {team.name: team for team in teams}
+    if merged:
+        parsed = with_default_zones([merged.get(id(item), item) for item in parsed])
+    return parsed, {team.name: team for team in teams}, reach, excess
 
 
 @contextmanager
@@ -232,10 +245,11 @@ def _load(
             problems.update(_manifest_problems(parsed, read.broken, problems, root, render))
         raise _policy_error(problems, directory)
     manifests = _load_manifests(parsed, before, root, render)
-    parsed, teams = _add_teams(parsed, read, manifests, directory)
+    parsed, teams, reach, excess = _add_teams(parsed, read, manifests, directory)
     return LoadResult(
         teams=teams,
-        policy=_compile_and_check(parsed, manifests.workloads, directory),
+        reach=reach,
+        policy=_compile_and_check(parsed, manifests.workloads, excess, directory),
         warnings=(
             *warnings,
             *map(_on_one_line, manifests.warnings),
@@ -255,13 +269,22 @@ def _load(
 
 
 def _compile_and_check(
-    parsed: Sequence[Parsed], workloads: Mapping[ApplicationName, Sequence[WorkloadRef]], place: Path
+    parsed: Sequence[Parsed],
+    workloads: Mapping[ApplicationName, Sequence[WorkloadRef]],
+    excess: _Excess,
+    place: Path,
 ) -> Policy:
     """Compiles the policy. Raises PolicyError for problems that appear only once the manifests' workloads are known."""
     policy = compile_policy(parsed, workloads)
     if problems := list(check_database_workloads(parsed, policy)):
         raise _policy_error(problems, place)
-    return policy
+    applications = tuple(
+        replace(application, left_out=tuple(sentences))
+        if (sentences := excess.get(application.name))
+        else application
+        for application in policy.applications
+    )
+    return replace(policy, applications=applications) if any(excess.values()) else policy
 
 
 def _load_manifests(

@@ -91,7 +91,7 @@ def selectors_of(index: FleetIndex, document: WorkloadDocument) -> list[Workload
     """Compiles an entry without a name into one selector for each of its kinds."""
     return [
         WorkloadSelector(
-            template=_workload(index, document, _ref(document, kind, "")), labels=document.requirements
+            template=_workload(index, document, ref_of(document, kind, "")), labels=document.requirements
         )
         for kind in (document.kinds if document.selects else ())
     ]
@@ -129,10 +129,11 @@ def _workload(index: FleetIndex, document: WorkloadDocument, ref: WorkloadRef) -
 
 def refs_of(document: WorkloadDocument) -> list[WorkloadRef]:
     """The workloads that an entry names."""
-    return [_ref(document, document.kind, name) for name in (document.name, *document.names) if name]
+    return [ref_of(document, document.kind, name) for name in (document.name, *document.names) if name]
 
 
-def _ref(document: WorkloadDocument, kind: str, name: str) -> WorkloadRef:
+def ref_of(document: WorkloadDocument, kind: str, name: str) -> WorkloadRef:
+    """One workload of an entry. `name` is empty for a selector."""
     group, _, version = (document.api_version or "").partition("/")
     usual = DEFAULT_KINDS.get(kind)
     custom = WorkloadKind(

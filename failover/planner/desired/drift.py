@@ -261,19 +261,23 @@ def _not_deployed(application: Application) -> DriftItem:
 
 
 def _selection_drift(fleet: FleetView, application: Application) -> list[DriftItem]:
-    """Report the first reason why selectors may have missed workloads. A cluster that cannot be read has its own condition."""
+    """Report the first reason why the application may lack workloads or DNS names that it asks for.
+
+    A cluster that cannot be read has its own condition.
+    """
     name = application.name
-    return [
-        DriftItem(
-            code="selection-incomplete",
-            subject=name,
-            application=name,
-            sentence=gap.sentence,
-            command="failover validate --live",
-        )
+    reasons = [(sentence, f"failover app history {name}") for sentence in application.left_out]
+    reasons += [
+        (gap.sentence, "failover validate --live")
         for gap in application.selection_gaps
         if all(map(fleet.fresh, [gap.cluster] if gap.cluster else application.clusters))
-    ][:1]
+    ]
+    return [
+        DriftItem(
+            code="selection-incomplete", subject=name, application=name, sentence=sentence, command=command
+        )
+        for sentence, command in reasons[:1]
+    ]
 
 
 def _missing_workload_drift(

@@ -10,23 +10,19 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from failover.model.dns_names import absolute_name
-from failover.model.objects import Manifest, ObjectRef, object_of
-from failover.model.policy import WorkloadRef
+from failover.model.objects import Manifest, ObjectRef
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
 from failover.policy.loader import LoadResult
 from failover.policy.manifests.reading import SourceObject
-from failover.policy.marked import Path_, dotted, value_at
-from failover.policy.placing import refs_of
-from failover.policy.selection import could_select
-from failover.policy.teams.hosts import claimed_hosts, host_problem, hosts_of
+from failover.policy.marked import dotted, value_at
+from failover.policy.teams.hosts import host_problem, hosts_of
 from failover.policy.teams.kinds import kind_name, may_deploy_kind, namespace_of
 from failover.policy.teams.metadata import metadata_faults
 from failover.policy.teams.overlay import Team
 from failover.policy.teams.permissions import required_permissions
+from failover.policy.teams.reach import Breach, Target, namespace_not_allowed
 
-Breach = tuple[Path_, str]
 _API_VERSION = re.compile(r"([a-z0-9][-a-z0-9.]*/)?v[0-9][a-z0-9]*")
 _NAME = re.compile(r"[A-Za-z0-9][-A-Za-z0-9_.:]*")
 """Names and API versions are restricted because they become parts of the URL that the controller requests."""
@@ -56,15 +52,11 @@ class BoundaryCheck:
     """Checks team pushes against their boundaries, and against the objects and host names of the policy's other applications."""
 
     def __init__(self, result: LoadResult) -> None:
-        self._hosts = claimed_hosts(result)
-        self._applications = result.policy.applications
+        self._reach = result.reach
         self._owners: dict[ObjectRef, set[str]] = {}
         for name, manifests in result.manifests.items():
             for item in manifests.objects:
                 self._owners.setdefault(item.ref, set()).add(name)
-        for application in result.policy.applications:
-            for workload in application.entries:
-                self._owners.setdefault(object_of(workload.ref), set()).add(application.name)
 
     def problems(self, team: Team) -> Iterator[Problem]:
         if team.assembled is None or team.assembled.manifests is None:
@@ -79,23 +71,7 @@ class BoundaryCheck:
         """Checks the values of allowed fields that name namespaces, hosts or clusters."""
         spec, boundary = team.merged.document.spec, team.boundary
         if spec.namespace not in boundary.namespaces:
-            yield ("namespace",), _namespace_not_allowed(spec.namespace)
-        for number, dns in enumerate(spec.dns if "dns" in team.own_fields else ()):
-            if sentence := host_problem(dns.name, team, self._hosts):
-                yield ("dns", number, "name"), sentence
-            granted = [
-                one.endpoints
-                for one in team.platform.document.spec.dns
-                if absolute_name(one.name) == absolute_name(dns.name)
-            ]
-            if dns.endpoints not in (granted or [{}]):
-                yield (
-                    ("dns", number),
-                    (
-                        "must have the same `endpoints` as this DNS name has in the platform's policy: "
-                        "only the platform administrator decides where clients and probes go"
-                    ),
-                )
+            yield ("namespace",), namespace_not_allowed(spec.namespace)
         if spec.probe is not None and spec.probe != team.platform.document.spec.probe:
             for place, _ in spec.probe.secret_files():
                 yield (
@@ -104,50 +80,12 @@ class BoundaryCheck:
                 )
         workloads = team.merged.marked.get("spec", "workloads") if "workloads" in team.own_fields else ()
         for number, workload in enumerate(workloads):
-            if workload["namespace"] not in boundary.namespaces:
-                yield ("workloads", number, "namespace"), _namespace_not_allowed(workload["namespace"])
             if workload.get("placement") and not boundary.may_set("placement"):
                 yield (
                     ("workloads", number, "placement"),
                     "is not allowed for this team: it needs `team.fields: [placement]` in the platform's policy",
                 )
-
-        yield from self._check_reach(team)
-
-    def _check_reach(self, team: Team) -> Iterator[Breach]:
-        """Rejects an entry of the team's that could take a workload from another application in a shared namespace."""
-        granted = {
-            (one.kinds, one.namespace, one.requirements)
-            for one in team.platform.document.spec.workloads
-            if one.selects
-        }
-        for number, entry in enumerate(team.merged.document.spec.workloads):
-            if entry.selects and (entry.kinds, entry.namespace, entry.requirements) not in granted:
-                users = {
-                    name
-                    for ref, some in self._owners.items()
-                    if ref.namespace == entry.namespace
-                    for name in some
-                }
-                if others := users - {team.name}:
-                    yield (
-                        ("workloads", number),
-                        f"may select workloads of the application {min(others)}, which uses this namespace too: list yours by name",
-                    )
-            for ref in refs_of(entry):
-                if sentence := self._selected_by_another(team, ref.object_kind, ref.namespace, ref.name):
-                    yield ("workloads", number), sentence
-
-    def _selected_by_another(self, team: Team, kind: str, namespace: str, name: str) -> str:
-        """Why the team may not claim this workload, or "". Its labels are unknown here, so only the platform can assign it."""
-        ref = WorkloadRef(object_kind=kind, namespace=namespace, name=name)
-        others = [one.name for one in self._applications if one.name != team.name and could_select(one, ref)]
-        if not others or any(ref in refs_of(one) for one in team.platform.document.spec.workloads):
-            return ""
-        return (
-            f"may belong to the application {others[0]}, which selects workloads in this namespace: "
-            f"ask the platform administrator to add {name} to its `ignoreWorkloads`"
-        )
+        yield from self._reach.breaches(team)
 
     def _check_object(self, team: Team, item: Manifest, written: SourceObject) -> Iterator[Problem]:
         """Checks the final body for each cluster, so that an override cannot add a forbidden field."""
@@ -188,11 +126,11 @@ class BoundaryCheck:
         elif namespace_of(ref) not in ("", *team.boundary.namespaces):
             yield (
                 ("metadata", "namespace" if ref.namespace else "name"),
-                _namespace_not_allowed(namespace_of(ref)),
+                namespace_not_allowed(namespace_of(ref)),
             )
         elif others := self._owners.get(ref, set()) - {team.name}:
             yield ("metadata", "name"), f"belongs to the application {min(others)}"
-        elif sentence := self._selected_by_another(team, ref.kind, ref.namespace, ref.name):
+        elif sentence := self._reach.object_problem(team, ref):
             yield ("metadata", "name"), sentence
 
     def _check_body(self, team: Team, item: Manifest, body: str) -> Iterator[Breach]:
@@ -214,7 +152,7 @@ class BoundaryCheck:
                     f"is not allowed for this team: it needs `team.allow: [{permission}]` in the platform's policy",
                 )
         for path, host in hosts_of(ref, data):
-            if sentence := host_problem(host, team, self._hosts):
+            if sentence := host_problem(host, team, self._reach.hosts):
                 yield path, sentence
         yield from self._check_targets(team, ref, data)
 
@@ -224,13 +162,9 @@ class BoundaryCheck:
             target = value_at(data, "spec", field)
             if not isinstance(target, dict):
                 continue
-            named = (target.get("kind", "Deployment"), ref.namespace, target.get("name"))
-            if sentence := self._selected_by_another(team, *map(str, named)):
+            group = str(target.get("apiVersion", "apps/v1")).rpartition("/")[0]
+            named = Target.of(
+                group, str(target.get("kind", "Deployment")), ref.namespace, str(target.get("name"))
+            )
+            if sentence := self._reach.problem(team, named, scales=field != "targetRef"):
                 yield ("spec", field, "name"), sentence
-            for known, owners in self._owners.items():
-                if (known.kind, known.namespace, known.name) == named and team.name not in owners:
-                    yield ("spec", field, "name"), f"belongs to the application {min(owners)}"
-
-
-def _namespace_not_allowed(name: str) -> str:
-    return f"the namespace {name} is not in `team.namespaces`"

@@ -6,11 +6,14 @@ application claims that name.
 """
 
 import json
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
-from failover.model.objects import ObjectRef
-from failover.policy.loader import LoadResult
+from failover.model.ids import ApplicationName
+from failover.model.objects import Manifests, ObjectRef
+from failover.model.policy import Fleet
+from failover.policy.compile import Parsed, documents_of
+from failover.policy.documents import ApplicationDocument, DatabaseDocument
 from failover.policy.marked import Path_, value_at
 from failover.policy.teams.overlay import Team
 from failover.policy.teams.permissions import entries
@@ -23,6 +26,19 @@ _HOST_LISTS = {
     "TLSRoute": "hostnames",
     "VirtualService": "hosts",
 }
+
+
+class HostClaim(NamedTuple):
+    """`owner` is the name of a `kind`, such as an application. `reserved`: the host is only in the owner's `team.hosts`."""
+
+    host: str
+    owner: str
+    kind: str
+    reserved: bool
+
+    @classmethod
+    def of(cls, host: str, owner: str, kind: str = "application", *, reserved: bool = False) -> "HostClaim":
+        return cls(_normalize_host(host), owner, kind, reserved)
 
 
 def hosts_of(ref: ObjectRef, data: dict[str, Any]) -> Iterator[tuple[Path_, str]]:
@@ -41,25 +57,39 @@ def hosts_of(ref: ObjectRef, data: dict[str, Any]) -> Iterator[tuple[Path_, str]
             yield ("spec", "commonName"), str(common_name)
 
 
-def claimed_hosts(result: LoadResult) -> list[tuple[str, str]]:
-    """Returns (host, application) for all DNS names, Ingresses and routes of the policy."""
-    found = {
-        (_normalize_host(dns.name), str(app.name)) for app in result.policy.applications for dns in app.dns
-    }
-    for name, manifests in result.manifests.items():
+def platform_hosts(parsed: Sequence[Parsed], fleet: Fleet) -> Iterator[HostClaim]:
+    """Yields the host names in the platform's documents, including those of teams that have not pushed yet."""
+    yield from (
+        HostClaim.of(entry.hostname, entry.name, "cluster") for entry in fleet.clusters if entry.hostname
+    )
+    for item in documents_of(parsed, DatabaseDocument):
+        if item.document.spec.dns is not None:
+            yield HostClaim.of(item.document.spec.dns.name, item.document.metadata.name, "database")
+    for item in documents_of(parsed, ApplicationDocument):
+        owner, spec = item.document.metadata.name, item.document.spec
+        for dns in spec.dns:
+            hosts = (dns.name, *(endpoint.hostname for endpoint in dns.endpoints.values()))
+            yield from (HostClaim.of(host, owner) for host in hosts if host)
+        yield from (
+            HostClaim.of(host, owner, reserved=True) for host in (spec.team.hosts if spec.team else ())
+        )
+
+
+def manifest_hosts(applications: Mapping[ApplicationName, Manifests]) -> Iterator[HostClaim]:
+    """Yields the host names of all Ingresses, routes and Certificates."""
+    for owner, manifests in applications.items():
         for item in manifests.objects:
             if item.ref.kind == "Ingress" or item.ref.kind in _HOST_LISTS:
                 for body in {item.body, *(body for _, body in item.varied)}:
-                    found |= {
-                        (_normalize_host(host), name) for _, host in hosts_of(item.ref, json.loads(body))
-                    }
-    return sorted(claim for claim in found if claim[0] != EVERY_HOST)
+                    hosts = (host for _, host in hosts_of(item.ref, json.loads(body)))
+                    yield from (HostClaim.of(host, owner) for host in hosts if host != EVERY_HOST)
 
 
-def host_problem(host: str, team: Team, claimed: list[tuple[str, str]]) -> str:
+def host_problem(host: str, team: Team, claimed: Sequence[HostClaim]) -> str:
     """Returns why the team may not use a host, or "". To share a host between applications, list it by its exact name."""
     host, any_host = _normalize_host(host), "any-host" in team.boundary.allow
-    granted = [*team.boundary.hosts, *(dns.name for dns in team.platform.document.spec.dns)]
+    names = (dns.name for dns in team.platform.document.spec.dns)
+    granted = [_normalize_host(name) for name in (*team.boundary.hosts, *names)]
     if host in granted:
         return ""
     if host == EVERY_HOST:
@@ -70,10 +100,13 @@ def host_problem(host: str, team: Team, claimed: list[tuple[str, str]]) -> str:
             "needs `team.allow: [any-host]` in the platform's policy"
         )
     patterns = [pattern for pattern in granted if _covers(pattern, host)]
-    for other, owner in claimed:
+    for other, owner, kind, reserved in claimed:
+        # Under a pattern that both teams were given, a name goes to the team that uses it first.
+        if (kind, owner) == ("application", team.name) or (reserved and other in granted):
+            continue
         carved_out = any(pattern != other and _covers(other, pattern) for pattern in patterns)
-        if owner != team.name and (_covers(host, other) or (_covers(other, host) and not carved_out)):
-            return f"the host name {other} belongs to the application {owner}, so this team may not use it"
+        if _covers(host, other) or (_covers(other, host) and not carved_out):
+            return f"the host name {other} belongs to the {kind} {owner}, so this team may not use it"
     return (
         ""
         if any_host or patterns

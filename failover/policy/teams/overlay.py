@@ -118,7 +118,11 @@ def _merge_push(team: Team) -> Team:
         spot=platform.spot,
         origins={("spec", name): own for name in (*team.own_fields, *MANIFEST_FIELDS, "namespace")},
     )
-    return replace(team, merged=_parse_or_raise(marked))
+    merged = _parse_or_raise(marked)
+    # The team's patterns add to the platform's. They are joined after parsing, because each list may have the maximum length.
+    ignored = [*team.platform.document.spec.ignore_workloads, *merged.document.spec.ignore_workloads]
+    joined = merged.document.spec.model_copy(update={"ignore_workloads": list(dict.fromkeys(ignored))})
+    return replace(team, merged=replace(merged, document=merged.document.model_copy(update={"spec": joined})))
 
 
 def pushed_objects(push: TeamPush) -> FileObjects:

@@ -221,7 +221,7 @@ def shadowed_fields(result: LoadResult) -> Iterator[str]:
     for name, team in result.teams.items():
         platform, merged = team.platform.marked, team.merged.marked
         for field in team.own_fields:
-            if field not in MANIFEST_FIELDS and platform.get("spec", field) not in (
+            if field not in (*MANIFEST_FIELDS, "ignoreWorkloads") and platform.get("spec", field) not in (
                 None,
                 merged.get("spec", field),
             ):
