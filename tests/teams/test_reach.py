@@ -34,7 +34,7 @@ from failover.policy.teams.review import invalidated_pushes, shadowed_fields, wi
 from failover.probes.definitions import build_definitions
 from failover.store.sqlite import SQLiteStore
 from tests.teams.attempts import HARMLESS, OF_THE_PLATFORM
-from tests.teams.repositories import FLEET, Data, application, deployment, review
+from tests.teams.repositories import FLEET, Data, an_object, application, deployment, review
 
 CLUSTERS = {"north-1": "192.0.2.1", "south-1": "192.0.2.2"}
 NAMESPACES, NAMES = ("alpha", "common"), ("api", "beta-api", "gateway")
@@ -110,7 +110,8 @@ VALUES: dict[str, st.SearchStrategy[Any]] = {
         some("gateway", "common", "beta"),
     ),
     "ignoreWorkloads": PATTERNS,
-    "workloads": entries(*KINDS),
+    # Most kinds cannot collide with a Deployment, so half of the pushes have only those.
+    "workloads": (entries({}) | entries(*KINDS)).filter(bool),
     "dns": st.lists(joined(some(*({"name": host} for host in HOSTS)), ROUTING), min_size=1, max_size=1),
     "placement": some([{"cluster": "south-1"}], [{"domain": "fleet"}]),
     "probe": st.fixed_dictionaries(
@@ -261,7 +262,7 @@ def platforms(draw: st.DrawFn, fields: list[str]) -> Platform:
 def test_no_push_reaches_more_than_the_platform_gave(field: str) -> None:
     names_something = field in ("workloads", "ignoreWorkloads", "dns", "manifests")
 
-    @settings(max_examples=settings().max_examples if names_something else 5, deadline=None)
+    @settings(max_examples=(300 if field == "workloads" else 100) if names_something else 5, deadline=None)
     @given(data=st.data())
     def check(data: st.DataObject) -> None:
         fields = sorted({field, *data.draw(st.lists(some(*SETTABLE), max_size=2))})
@@ -334,6 +335,24 @@ def test_another_teams_push_stays_whole(of_beta: Data, deployed: list[Data], spe
     stored = load_bundle(with_push(bundle, push_of("alpha", spec))).policy
     assert set(scaled_by(stored, "alpha")) == {("apps", "deployments", "alpha", "web")}
     assert scaled_by(stored, "beta") == scaled_by(load_bundle(bundle).policy, "beta")
+
+
+@pytest.mark.parametrize(
+    ("spec", "objects"),
+    [
+        ({"workloads": [COMMON | {"name": "gateway"}]}, []),
+        ({}, [deployment(name="gateway", **COMMON)]),
+        ({}, [an_object("HorizontalPodAutoscaler", "autoscaling/v2", metadata=COMMON, spec={"scaleTargetRef": {"name": "gateway"}})]),
+    ],
+)  # fmt: skip
+def test_an_excluded_workload_is_reached_in_no_other_way(spec: Data, objects: list[Data]) -> None:
+    excluding, push = {"ignoreWorkloads": ["gate*"]}, push_of("alpha", spec, *objects)
+    assert "`ignoreWorkloads`" in refusal(sharing(excluding), push)
+    review(sharing(excluding | {"workloads": [COMMON | {"name": "gateway"}]}), push)
+
+
+def test_a_namespace_is_shared_before_the_other_team_has_pushed() -> None:
+    assert "application beta" in refusal(sharing(), push_of("alpha", {"workloads": [COMMON]}))
 
 
 def test_a_team_cannot_deploy_what_another_has_named() -> None:
