@@ -73,7 +73,7 @@ def joined(*parts: st.SearchStrategy[Data]) -> st.SearchStrategy[Data]:
     return st.tuples(*parts).map(lambda drawn: {key: value for part in drawn for key, value in part.items()})
 
 
-def entries(*kinds: Data) -> st.SearchStrategy[list[Data]]:
+def entries(*kinds: Data, min_size: int = 0) -> st.SearchStrategy[list[Data]]:
     which = some(
         {},
         *({"selector": {"matchLabels": {"team": team}}} for team in ("alpha", "beta")),
@@ -81,7 +81,9 @@ def entries(*kinds: Data) -> st.SearchStrategy[list[Data]]:
         {"names": ["api", "gateway"]},
     )
     return st.lists(
-        joined(some(*kinds), some(*({"namespace": name} for name in NAMESPACES)), which), max_size=2
+        joined(some(*kinds), some(*({"namespace": name} for name in NAMESPACES)), which),
+        min_size=min_size,
+        max_size=2,
     )
 
 
@@ -111,7 +113,7 @@ VALUES: dict[str, st.SearchStrategy[Any]] = {
     ),
     "ignoreWorkloads": PATTERNS,
     # Most kinds cannot collide with a Deployment, so half of the pushes have only those.
-    "workloads": (entries({}) | entries(*KINDS)).filter(bool),
+    "workloads": entries({}, min_size=1) | entries(*KINDS, min_size=1),
     "dns": st.lists(joined(some(*({"name": host} for host in HOSTS)), ROUTING), min_size=1, max_size=1),
     "placement": some([{"cluster": "south-1"}], [{"domain": "fleet"}]),
     "probe": st.fixed_dictionaries(
@@ -349,6 +351,12 @@ def test_an_excluded_workload_is_reached_in_no_other_way(spec: Data, objects: li
     excluding, push = {"ignoreWorkloads": ["gate*"]}, push_of("alpha", spec, *objects)
     assert "`ignoreWorkloads`" in refusal(sharing(excluding), push)
     review(sharing(excluding | {"workloads": [COMMON | {"name": "gateway"}]}), push)
+
+
+def test_flaggers_copy_goes_with_its_original() -> None:
+    push = push_of("alpha", {"workloads": [COMMON | {"name": "api-primary"}]})
+    assert "`ignoreWorkloads`" in refusal(sharing({"ignoreWorkloads": ["api"]}), push)
+    assert "application beta" in refusal(sharing(beta={"workloads": [COMMON | {"name": "api"}]}), push)
 
 
 def test_a_namespace_is_shared_before_the_other_team_has_pushed() -> None:

@@ -40,10 +40,10 @@ _CLOUDNATIVE_PG_CLUSTERS = "clusters.postgresql.cnpg.io"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Target:
+class ObjectKey:
     """An object of a namespace. An empty `name` stands for every object that a selector could find.
 
-    Two targets are of one kind if they share one of their `spellings`. The API server knows a kind by plural and group
+    Two objects are of one kind if they share one of their `spellings`. The API server knows a kind by plural and group
     (`rollouts.argoproj.io`), whatever `kind` a policy writes, and the journal knows it by the kind alone (`rollout`).
     """
 
@@ -51,37 +51,45 @@ class Target:
     namespace: str
     name: str
 
+    @property
+    def names(self) -> set[str]:
+        """Its name, and that of the Deployment which it would copy if it were Flagger's primary."""
+        return {
+            self.name,
+            self.name.removesuffix("-primary") if "deployments.apps" in self.spellings else self.name,
+        }
+
     @classmethod
-    def of(cls, group: str, kind: str, namespace: str, name: str, plural: str = "") -> "Target":
+    def of(cls, group: str, kind: str, namespace: str, name: str, plural: str = "") -> "ObjectKey":
         resources = {f"{word}.{group}" for word in (guessed_plural(kind), plural) if word}
         return cls(spellings=frozenset({kind.lower(), *resources}), namespace=namespace, name=name)
 
     @classmethod
-    def of_workload(cls, ref: WorkloadRef) -> "Target":
+    def of_workload(cls, ref: WorkloadRef) -> "ObjectKey":
         return cls.of(ref.api.group, ref.object_kind, ref.namespace, ref.name, ref.api.plural)
 
     @classmethod
-    def of_object(cls, ref: ObjectRef) -> "Target":
+    def of_object(cls, ref: ObjectRef) -> "ObjectKey":
         if ref.workload is not None:
             return cls.of_workload(ref.workload)
         return cls.of(ref.group, ref.kind, ref.namespace, ref.name)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Claim:
+class _ObjectClaim:
     """`owner` uses the target, except for the names in `ignored`. Without `spellings`, it only uses the namespace."""
 
     owner: str
-    target: Target
+    target: ObjectKey
     ignored: Sequence[str] = ()
     of_database: bool = False
     deployed: bool = False
 
-    def covers(self, target: Target) -> bool:
+    def covers(self, target: ObjectKey) -> bool:
         if self.target.spellings.isdisjoint(target.spellings):
             return False
         if self.target.name:
-            return self.target.name == target.name
+            return self.target.name in target.names
         return not _matches(target.name, self.ignored)
 
 
@@ -102,7 +110,7 @@ class Reach:
                 continue
             sentences = [self._selector_problem(team, entry)]
             sentences += [
-                _alias_problem(team, ref) or self.problem(team, Target.of_workload(ref), scales=True)
+                _alias_problem(team, ref) or self.problem(team, ObjectKey.of_workload(ref), scales=True)
                 for ref in refs_of(entry)
             ]
             yield from ((("workloads", number), sentence) for sentence in sentences if sentence)
@@ -110,7 +118,7 @@ class Reach:
             for path, sentence in self._dns_breaches(team, dns, self.hosts):
                 yield ("dns", number, *path), sentence
 
-    def problem(self, team: Team, target: Target, *, scales: bool) -> str:
+    def problem(self, team: Team, target: ObjectKey, *, scales: bool) -> str:
         """Why the team may not use an object, or "". `scales`: it would set the object's replicas."""
         if self._is_given(team, target):
             return ""
@@ -121,7 +129,7 @@ class Reach:
 
     def object_problem(self, team: Team, ref: ObjectRef) -> str:
         """Why the team may not deploy an object, or ""."""
-        target = Target.of_object(ref)
+        target = ObjectKey.of_object(ref)
         if (
             ref.workload is None
         ):  # Only workloads are known by their kind alone: Knative's Service is not the core API's.
@@ -150,7 +158,7 @@ class Reach:
         excess = set()
         manifests = _pushed_manifests(team)
         for ref in filter(None, (item.ref.workload for item in manifests.objects) if manifests else ()):
-            sentence = self._platform_problem(team, Target.of_workload(ref), scales=True)
+            sentence = self._platform_problem(team, ObjectKey.of_workload(ref), scales=True)
             if ref.namespace not in team.boundary.namespaces:
                 sentence = "is outside `team.namespaces`"
             if sentence:
@@ -188,7 +196,7 @@ class Reach:
 
     def _stored_problem(self, team: Team, ref: WorkloadRef) -> str:
         """If two stored pushes have one workload, it stays with the team that deploys it or spells its kind as usual."""
-        target = Target.of_workload(ref)
+        target = ObjectKey.of_workload(ref)
         if sentence := _alias_problem(team, ref) or self._platform_problem(team, target, scales=True):
             return sentence
         is_unusual = ref.api.plural != guessed_plural(ref.object_kind)
@@ -211,7 +219,7 @@ class Reach:
 
     # -- workloads -----------------------------------------------------------------------------------------------------
 
-    def _is_given(self, team: Team, target: Target) -> bool:
+    def _is_given(self, team: Team, target: ObjectKey) -> bool:
         """Whether the platform names this very object for the team's application."""
         return any(
             claim.owner == team.name
@@ -221,7 +229,7 @@ class Reach:
             for claim in self._platform_claims[target.namespace]
         )
 
-    def _platform_problem(self, team: Team, target: Target, *, scales: bool) -> str:
+    def _platform_problem(self, team: Team, target: ObjectKey, *, scales: bool) -> str:
         if self._is_given(team, target):
             return ""
         claims = self._platform_claims[target.namespace]
@@ -237,7 +245,8 @@ class Reach:
                 f"may belong to the application {rivals[0].owner}, which selects workloads in this namespace: "
                 f"ask the platform administrator to add {target.name} to its `ignoreWorkloads`"
             )
-        if scales and _matches(target.name, team.platform.document.spec.ignore_workloads):
+        ignored = team.platform.document.spec.ignore_workloads
+        if scales and any(_matches(name, ignored) for name in target.names):
             return (
                 "is excluded by the platform's `ignoreWorkloads`: "
                 f"ask the platform administrator to list {target.name} under `workloads`"
@@ -264,45 +273,50 @@ class Reach:
                     return f"may select workloads of the application {claim.owner}, which uses this namespace too: list yours by name"
         return ""
 
-    def _pushed_rivals(self, team: Team, target: Target) -> Iterator[_Claim]:
+    def _pushed_rivals(self, team: Team, target: ObjectKey) -> Iterator[_ObjectClaim]:
         claims = self._pushed_claims[target.namespace]
         return (claim for claim in claims if claim.owner != team.name and claim.covers(target))
 
     @cached_property
-    def _platform_claims(self) -> dict[str, list[_Claim]]:
-        claims: list[_Claim] = []
+    def _platform_claims(self) -> dict[str, list[_ObjectClaim]]:
+        claims: list[_ObjectClaim] = []
         for item in documents_of(self._parsed, ApplicationDocument):
             owner, spec = item.document.metadata.name, item.document.spec
             for entry in spec.workloads:
-                targets = (*map(Target.of_workload, refs_of(entry)), *_selected(entry))
+                targets = (*map(ObjectKey.of_workload, refs_of(entry)), *_selected(entry))
                 claims += [
-                    _Claim(owner=owner, target=target, ignored=spec.ignore_workloads) for target in targets
+                    _ObjectClaim(owner=owner, target=target, ignored=spec.ignore_workloads)
+                    for target in targets
                 ]
             claims += _object_claims(owner, self._manifests.get(owner))
             # A team uses its namespaces already before its first push.
             for namespace in filter(None, (spec.namespace, *(spec.team.namespaces if spec.team else ()))):
                 claims.append(
-                    _Claim(owner=owner, target=Target(spellings=frozenset(), namespace=namespace, name=""))
+                    _ObjectClaim(
+                        owner=owner, target=ObjectKey(spellings=frozenset(), namespace=namespace, name="")
+                    )
                 )
         # The StatefulSets of other drivers need no claim: the loader and the selectors keep them from every application.
         for item in documents_of(self._parsed, DatabaseDocument):
             for member in item.document.spec.members if item.document.spec.driver == "cloudnative-pg" else ():
-                target = Target(
+                target = ObjectKey(
                     spellings=frozenset({_CLOUDNATIVE_PG_CLUSTERS}),
                     namespace=member.namespace,
                     name=member.name,
                 )
-                claims.append(_Claim(owner=item.document.metadata.name, target=target, of_database=True))
+                claims.append(
+                    _ObjectClaim(owner=item.document.metadata.name, target=target, of_database=True)
+                )
         return _by_namespace(claims)
 
     @cached_property
-    def _pushed_claims(self) -> dict[str, list[_Claim]]:
+    def _pushed_claims(self) -> dict[str, list[_ObjectClaim]]:
         """What teams have deployed or named. A claim that the platform's documents rule out counts against nobody."""
-        claims: list[_Claim] = []
+        claims: list[_ObjectClaim] = []
         for team in self._teams:
             entries = team.merged.document.spec.workloads if "workloads" in team.own_fields else ()
             refs = (ref for entry in entries for ref in refs_of(entry) if not _alias_problem(team, ref))
-            own = [_Claim(owner=team.name, target=Target.of_workload(ref)) for ref in refs]
+            own = [_ObjectClaim(owner=team.name, target=ObjectKey.of_workload(ref)) for ref in refs]
             own += _object_claims(team.name, _pushed_manifests(team))
             claims += [claim for claim in own if not self._platform_problem(team, claim.target, scales=False)]
         return _by_namespace(claims)
@@ -369,8 +383,8 @@ def _matches(name: str, patterns: Iterable[str]) -> bool:
     return any(fnmatchcase(name, pattern) for pattern in patterns)
 
 
-def _selected(entry: WorkloadDocument) -> list[Target]:
-    return [Target.of_workload(ref_of(entry, kind, "")) for kind in entry.kinds if entry.selects]
+def _selected(entry: WorkloadDocument) -> list[ObjectKey]:
+    return [ObjectKey.of_workload(ref_of(entry, kind, "")) for kind in entry.kinds if entry.selects]
 
 
 def _without_names(entry: WorkloadDocument, names: Iterable[str]) -> list[WorkloadDocument]:
@@ -385,17 +399,17 @@ def _pushed_manifests(team: Team) -> Manifests | None:
     return team.assembled.manifests if team.assembled else None
 
 
-def _object_claims(owner: str, manifests: Manifests | None) -> list[_Claim]:
+def _object_claims(owner: str, manifests: Manifests | None) -> list[_ObjectClaim]:
     objects = manifests.objects if manifests else ()
     return [
-        _Claim(owner=owner, target=Target.of_object(item.ref), deployed=True)
+        _ObjectClaim(owner=owner, target=ObjectKey.of_object(item.ref), deployed=True)
         for item in objects
         if item.ref.namespace
     ]
 
 
-def _by_namespace(claims: Iterable[_Claim]) -> dict[str, list[_Claim]]:
-    grouped: dict[str, list[_Claim]] = defaultdict(list)
+def _by_namespace(claims: Iterable[_ObjectClaim]) -> dict[str, list[_ObjectClaim]]:
+    grouped: dict[str, list[_ObjectClaim]] = defaultdict(list)
     for claim in sorted(claims, key=lambda claim: claim.owner):
         grouped[claim.target.namespace].append(claim)
     return grouped
