@@ -21,7 +21,7 @@ from failover.policy.teams.kinds import kind_name, may_deploy_kind, namespace_of
 from failover.policy.teams.metadata import metadata_faults
 from failover.policy.teams.overlay import Team
 from failover.policy.teams.permissions import required_permissions
-from failover.policy.teams.reach import Breach, ObjectKey, namespace_not_allowed
+from failover.policy.teams.reach import Breach, SpelledObject, namespace_not_allowed
 
 _API_VERSION = re.compile(r"([a-z0-9][-a-z0-9.]*/)?v[0-9][a-z0-9]*")
 _NAME = re.compile(r"[A-Za-z0-9][-A-Za-z0-9_.:]*")
@@ -163,7 +163,7 @@ class BoundaryCheck:
             if not isinstance(target, dict):
                 continue
             group = str(target.get("apiVersion", "apps/v1")).rpartition("/")[0]
-            named = ObjectKey.of(
+            named = SpelledObject.of(
                 group, str(target.get("kind", "Deployment")), ref.namespace, str(target.get("name"))
             )
             if sentence := self._reach.problem(team, named, scales=field != "targetRef"):

@@ -40,7 +40,7 @@ _CLOUDNATIVE_PG_CLUSTERS = "clusters.postgresql.cnpg.io"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ObjectKey:
+class SpelledObject:
     """An object of a namespace. An empty `name` stands for every object that a selector could find.
 
     Two objects are of one kind if they share one of their `spellings`. The API server knows a kind by plural and group
@@ -60,16 +60,16 @@ class ObjectKey:
         }
 
     @classmethod
-    def of(cls, group: str, kind: str, namespace: str, name: str, plural: str = "") -> "ObjectKey":
+    def of(cls, group: str, kind: str, namespace: str, name: str, plural: str = "") -> "SpelledObject":
         resources = {f"{word}.{group}" for word in (guessed_plural(kind), plural) if word}
         return cls(spellings=frozenset({kind.lower(), *resources}), namespace=namespace, name=name)
 
     @classmethod
-    def of_workload(cls, ref: WorkloadRef) -> "ObjectKey":
+    def of_workload(cls, ref: WorkloadRef) -> "SpelledObject":
         return cls.of(ref.api.group, ref.object_kind, ref.namespace, ref.name, ref.api.plural)
 
     @classmethod
-    def of_object(cls, ref: ObjectRef) -> "ObjectKey":
+    def of_object(cls, ref: ObjectRef) -> "SpelledObject":
         if ref.workload is not None:
             return cls.of_workload(ref.workload)
         return cls.of(ref.group, ref.kind, ref.namespace, ref.name)
@@ -80,12 +80,12 @@ class _ObjectClaim:
     """`owner` uses the target, except for the names in `ignored`. Without `spellings`, it only uses the namespace."""
 
     owner: str
-    target: ObjectKey
+    target: SpelledObject
     ignored: Sequence[str] = ()
     of_database: bool = False
     deployed: bool = False
 
-    def covers(self, target: ObjectKey) -> bool:
+    def covers(self, target: SpelledObject) -> bool:
         if self.target.spellings.isdisjoint(target.spellings):
             return False
         if self.target.name:
@@ -110,7 +110,7 @@ class Reach:
                 continue
             sentences = [self._selector_problem(team, entry)]
             sentences += [
-                _alias_problem(team, ref) or self.problem(team, ObjectKey.of_workload(ref), scales=True)
+                _alias_problem(team, ref) or self.problem(team, SpelledObject.of_workload(ref), scales=True)
                 for ref in refs_of(entry)
             ]
             yield from ((("workloads", number), sentence) for sentence in sentences if sentence)
@@ -118,7 +118,7 @@ class Reach:
             for path, sentence in self._dns_breaches(team, dns, self.hosts):
                 yield ("dns", number, *path), sentence
 
-    def problem(self, team: Team, target: ObjectKey, *, scales: bool) -> str:
+    def problem(self, team: Team, target: SpelledObject, *, scales: bool) -> str:
         """Why the team may not use an object, or "". `scales`: it would set the object's replicas."""
         if self._is_given(team, target):
             return ""
@@ -129,7 +129,7 @@ class Reach:
 
     def object_problem(self, team: Team, ref: ObjectRef) -> str:
         """Why the team may not deploy an object, or ""."""
-        target = ObjectKey.of_object(ref)
+        target = SpelledObject.of_object(ref)
         if (
             ref.workload is None
         ):  # Only workloads are known by their kind alone: Knative's Service is not the core API's.
@@ -158,7 +158,7 @@ class Reach:
         excess = set()
         manifests = _pushed_manifests(team)
         for ref in filter(None, (item.ref.workload for item in manifests.objects) if manifests else ()):
-            sentence = self._platform_problem(team, ObjectKey.of_workload(ref), scales=True)
+            sentence = self._platform_problem(team, SpelledObject.of_workload(ref), scales=True)
             if ref.namespace not in team.boundary.namespaces:
                 sentence = "is outside `team.namespaces`"
             if sentence:
@@ -196,7 +196,7 @@ class Reach:
 
     def _stored_problem(self, team: Team, ref: WorkloadRef) -> str:
         """If two stored pushes have one workload, it stays with the team that deploys it or spells its kind as usual."""
-        target = ObjectKey.of_workload(ref)
+        target = SpelledObject.of_workload(ref)
         if sentence := _alias_problem(team, ref) or self._platform_problem(team, target, scales=True):
             return sentence
         is_unusual = ref.api.plural != guessed_plural(ref.object_kind)
@@ -219,7 +219,7 @@ class Reach:
 
     # -- workloads -----------------------------------------------------------------------------------------------------
 
-    def _is_given(self, team: Team, target: ObjectKey) -> bool:
+    def _is_given(self, team: Team, target: SpelledObject) -> bool:
         """Whether the platform names this very object for the team's application."""
         return any(
             claim.owner == team.name
@@ -229,7 +229,7 @@ class Reach:
             for claim in self._platform_claims[target.namespace]
         )
 
-    def _platform_problem(self, team: Team, target: ObjectKey, *, scales: bool) -> str:
+    def _platform_problem(self, team: Team, target: SpelledObject, *, scales: bool) -> str:
         if self._is_given(team, target):
             return ""
         claims = self._platform_claims[target.namespace]
@@ -273,7 +273,7 @@ class Reach:
                     return f"may select workloads of the application {claim.owner}, which uses this namespace too: list yours by name"
         return ""
 
-    def _pushed_rivals(self, team: Team, target: ObjectKey) -> Iterator[_ObjectClaim]:
+    def _pushed_rivals(self, team: Team, target: SpelledObject) -> Iterator[_ObjectClaim]:
         claims = self._pushed_claims[target.namespace]
         return (claim for claim in claims if claim.owner != team.name and claim.covers(target))
 
@@ -283,7 +283,7 @@ class Reach:
         for item in documents_of(self._parsed, ApplicationDocument):
             owner, spec = item.document.metadata.name, item.document.spec
             for entry in spec.workloads:
-                targets = (*map(ObjectKey.of_workload, refs_of(entry)), *_selected(entry))
+                targets = (*map(SpelledObject.of_workload, refs_of(entry)), *_selected(entry))
                 claims += [
                     _ObjectClaim(owner=owner, target=target, ignored=spec.ignore_workloads)
                     for target in targets
@@ -293,13 +293,13 @@ class Reach:
             for namespace in filter(None, (spec.namespace, *(spec.team.namespaces if spec.team else ()))):
                 claims.append(
                     _ObjectClaim(
-                        owner=owner, target=ObjectKey(spellings=frozenset(), namespace=namespace, name="")
+                        owner=owner, target=SpelledObject(spellings=frozenset(), namespace=namespace, name="")
                     )
                 )
         # The StatefulSets of other drivers need no claim: the loader and the selectors keep them from every application.
         for item in documents_of(self._parsed, DatabaseDocument):
             for member in item.document.spec.members if item.document.spec.driver == "cloudnative-pg" else ():
-                target = ObjectKey(
+                target = SpelledObject(
                     spellings=frozenset({_CLOUDNATIVE_PG_CLUSTERS}),
                     namespace=member.namespace,
                     name=member.name,
@@ -316,7 +316,7 @@ class Reach:
         for team in self._teams:
             entries = team.merged.document.spec.workloads if "workloads" in team.own_fields else ()
             refs = (ref for entry in entries for ref in refs_of(entry) if not _alias_problem(team, ref))
-            own = [_ObjectClaim(owner=team.name, target=ObjectKey.of_workload(ref)) for ref in refs]
+            own = [_ObjectClaim(owner=team.name, target=SpelledObject.of_workload(ref)) for ref in refs]
             own += _object_claims(team.name, _pushed_manifests(team))
             claims += [claim for claim in own if not self._platform_problem(team, claim.target, scales=False)]
         return _by_namespace(claims)
@@ -383,8 +383,8 @@ def _matches(name: str, patterns: Iterable[str]) -> bool:
     return any(fnmatchcase(name, pattern) for pattern in patterns)
 
 
-def _selected(entry: WorkloadDocument) -> list[ObjectKey]:
-    return [ObjectKey.of_workload(ref_of(entry, kind, "")) for kind in entry.kinds if entry.selects]
+def _selected(entry: WorkloadDocument) -> list[SpelledObject]:
+    return [SpelledObject.of_workload(ref_of(entry, kind, "")) for kind in entry.kinds if entry.selects]
 
 
 def _without_names(entry: WorkloadDocument, names: Iterable[str]) -> list[WorkloadDocument]:
@@ -402,7 +402,7 @@ def _pushed_manifests(team: Team) -> Manifests | None:
 def _object_claims(owner: str, manifests: Manifests | None) -> list[_ObjectClaim]:
     objects = manifests.objects if manifests else ()
     return [
-        _ObjectClaim(owner=owner, target=ObjectKey.of_object(item.ref), deployed=True)
+        _ObjectClaim(owner=owner, target=SpelledObject.of_object(item.ref), deployed=True)
         for item in objects
         if item.ref.namespace
     ]
