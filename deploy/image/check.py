@@ -76,7 +76,8 @@ def private_file(name: str, text: str) -> str:
 def nodes_in(folder_or_file: Path) -> Iterator[ast.AST]:
     files = sorted(folder_or_file.rglob("*.py")) if folder_or_file.is_dir() else [folder_or_file]
     for file in files:
-        yield from ast.walk(ast.parse(file.read_bytes()))
+        if file.parts[-2:] != ("shipped", "packing.py"):  # only a checkout has the build backend
+            yield from ast.walk(ast.parse(file.read_bytes()))
 
 
 def source_of(adapter: object) -> Path:

@@ -85,7 +85,7 @@ async def test_the_printed_lines_make_a_policy_whose_names_can_be_changed(
         "0 0 % standby",
         "aws_route53_record: lifecycle { ignore_changes = [weighted_routing_policy] }",
         "only to west-1",
-        "`failover dns adopt public`",
+        f"`failover dns adopt public --state {folder.state} --policies {folder.policies}`",
         "no cluster's endpoint: mail.example.test.",
     ):
         assert said in words
