@@ -92,6 +92,7 @@ class EvidenceNeed:
 
 ALL_CAUSES = frozenset(FailureCause)
 VERDICT_CAUSES = frozenset({FailureCause.CLUSTER_DOWN, FailureCause.APPLICATION_DOWN})
+COUNT_CAUSES = frozenset({FailureCause.NO_REPLICA, FailureCause.TOO_FEW_REPLICAS})
 INGRESS_CAUSES = frozenset({FailureCause.NOT_FOUND, FailureCause.CERTIFICATE})
 CHECK_CAUSES = INGRESS_CAUSES | {
     FailureCause.SERVER_ERROR,
@@ -162,6 +163,13 @@ class ServiceHealth:
     def failure_for(self, reader: ServiceReader) -> FailureEvidence | None:
         """The first failure on which this reader must act."""
         return next(filter(NEEDS[reader].met_by, self.failures), None)
+
+    @property
+    def is_seen_to_serve(self) -> bool:
+        """Whether the checks pass, and nothing but replica counts suggests that clients fail."""
+        return self.check is ServiceState.SERVING and all(
+            failure.cause in COUNT_CAUSES for failure in self.failures
+        )
 
     def has_passed_since(self, mono: float) -> bool:
         return self.passed_mono is not None and self.passed_mono >= mono

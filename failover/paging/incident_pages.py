@@ -158,8 +158,14 @@ class IncidentPager:
             return first
         if not all(one.left_to_automation for one in related):
             return None
+        # An incident's `lasting` counts failed requests only. `replicas-lacking` pages when it has lasted as long.
+        lacking = [one for one in conditions if one.code == "replicas-lacking"]
         if not own:
-            return first if self._row["lasting"] or not _regions(related).issuperset(cause.regions) else None
+            return (
+                first
+                if self._row["lasting"] or lacking or not _regions(related).issuperset(cause.regions)
+                else None
+            )
         if not cause.decision or any(_is_decision(one.code) for one in _paging_conditions(cause)):
             return None
         asking = (
@@ -170,6 +176,7 @@ class IncidentPager:
                 if one.kind.person is PersonNeeded.ALWAYS and one.shown is Shown.NOTE
             ),
             *(one for one in conditions if one.code == "clients-fail" and self._row["lasting"]),
+            *lacking,
         )
         return next(iter(asking), None)
 

@@ -300,7 +300,8 @@ class FaultAttribution:
             if one["cluster"] in unwell and not (one["serves"] or one.get("published"))
         ]
         remaining = self._remaining[application["name"]] if lost else set()
-        if not remaining or not remaining <= unwell.union(self.failing.get(application["name"], ())):
+        lacking = (row["cluster"] for row in application.get("lacking_replicas", ()))
+        if not remaining or not remaining <= unwell.union(self.failing.get(application["name"], ()), lacking):
             return ""
         if any(_has_bad_certificate(self._clusters[name]) for name in remaining):
             return ""

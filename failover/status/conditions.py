@@ -100,6 +100,7 @@ def _downgrade_redundant(status: Status, merged: Mapping[tuple[str, str], Condit
         for (code, subject), one in merged.items()
         if code == "vantage-silent" and one.shown is Shown.TASK
     }
+    served = {row["name"] for row in status["applications"] if row.get("service") == "serving"}
     for key, one in merged.items():
         if one.code == "standby" and one.subject in silent & told:
             yield replace(one, shown=Shown.NOWHERE, rank=Rank.NONE)
@@ -107,6 +108,9 @@ def _downgrade_redundant(status: Status, merged: Mapping[tuple[str, str], Condit
             yield replace(one, severity=Severity.WARN, commands=())
         elif one.code == "clients-fail" and waits_for_resolvers(status, one.subject):
             yield replace(one, severity=Severity.WARN, rank=Rank.FAILING)
+        elif one.code == "workload-not-started" and one.subject in served:
+            # It still pages, because requests that no check sends may need the workload.
+            yield replace(one, rank=Rank.FAILING)
         elif (
             (one.code == "frozen" and _is_all_clear(status))
             or (one.code == "zone-unreadable" and of_controllers.standby_can_change_dns(status))

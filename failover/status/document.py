@@ -358,6 +358,8 @@ class ApplicationRow(TypedDict):
     service: NotRequired[str]
     service_reason: NotRequired[str]
     failures: NotRequired[list[FailureRow]]
+    lacking_replicas: NotRequired[list[FailureRow]]
+    """The clusters that would count as failing by their replicas, but pass their checks."""
     failing_since: NotRequired[str | None]
     """The start of its clock, which outlives a change of cluster, cause or leader, and a short pause."""
     fails_everywhere: NotRequired[bool]

@@ -1,4 +1,7 @@
-"""Derives the condition `clients-fail`, which reports that requests to an application fail, whatever the cause."""
+"""Derives the condition `clients-fail`, which reports that requests to an application fail, whatever the cause.
+
+If only replica counts suggest that, and the checks pass, the condition is `replicas-lacking`.
+"""
 
 from collections.abc import Iterator, Mapping
 
@@ -41,6 +44,7 @@ def failing_client_conditions(status: Status) -> Iterator[Condition]:
     """One condition for each failing application. It warns at once, and pages after a minute."""
     regions = {one["name"]: one["region"] for one in status["clusters"]}
     for application in status["applications"]:
+        yield from _lacking_replica_conditions(status, application, regions)
         # An endpoint can be known to be dead before any verdict, or without a probe.
         no_verdict = {("verdict", one["cluster"]) for one in application["clusters"] if one["serves"]}
         failures = [
@@ -75,6 +79,25 @@ def failing_client_conditions(status: Status) -> Iterator[Condition]:
             rank=DEFAULT if pages or _continues_outage(application) else Rank.FAILING,
             where=f" in {clusters}" if clusters else "",
         )
+
+
+def _lacking_replica_conditions(
+    status: Status, application: ApplicationRow, regions: Mapping[str, str]
+) -> Iterator[Condition]:
+    """Pages after a minute too, because a few checks prove neither that every path works nor that the replicas bear the load."""
+    if not (lacking := application.get("lacking_replicas")):
+        return
+    name, remedy = application["name"], shortage_remedy(status, application)
+    counts = " ".join(_describe_failure(row, regions) for row in lacking[:FAILURES_NAMED])
+    yield Condition.of(
+        "replicas-lacking",
+        name,
+        sentence=f"{name} passes its checks, but lacks replicas. {counts}",
+        since=min(row["since"] for row in lacking),
+        commands=(*([remedy.command] if remedy else []), f"failover explain {name}"),
+        severity=DEFAULT if any(row["lasting"] for row in lacking) else Severity.WARN,
+        clusters=join_abbreviated((row["cluster"] for row in lacking), FAILURES_NAMED),
+    )
 
 
 def _continues_outage(application: ApplicationRow) -> bool:

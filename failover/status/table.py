@@ -494,6 +494,7 @@ TABLE: Mapping[str, ConditionKind] = {
     "no-replicas": ConditionKind(
         PAGE, Rank.OUTAGE, TASK, "differences", counts_as="dead-address", part=CausePart.CLIENTS
     ),
+    "served-without-replicas": _DRIFT,
     "workload-not-started": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences"),
     "writer-runs-twice": ConditionKind(PAGE, Rank.OUTAGE, TASK, "differences"),
     "member-on": ConditionKind(PAGE, Rank.DIFFERENCE, TASK, "differences", part=CausePart.DRIFT),
@@ -542,6 +543,14 @@ TABLE: Mapping[str, ConditionKind] = {
         "{subject} has {ready} of {wanted} replicas ready",
         present=False,
         part=CausePart.REPLICAS,
+    ),
+    "replicas-lacking": ConditionKind(
+        PAGE,
+        Rank.FAILING,
+        TASK,
+        "clients-fail",
+        "{subject} passes its checks, but lacks replicas for its traffic in {clusters}",
+        part=CausePart.CLIENTS,
     ),
     "uneven": ConditionKind(
         WARN,

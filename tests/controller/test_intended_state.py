@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import Any
 
 from failover.lab.virtual import run_virtual
+from failover.model.checks import Answer
 from failover.model.journal import RunState
 from failover.model.policy import Mode, Writers
 from failover.status.conditions import conditions_of
@@ -100,6 +101,7 @@ def test_a_published_cluster_without_replicas_pages_until_a_sync_takes_it_out() 
     async def story() -> None:
         fleet = await a_healthy_fleet()
         fleet.clusters["west-1"].set_replicas(WEB, 0, "kubectl")
+        fleet.paths.answers["shop", "west-1"] = Answer.SERVER_ERROR
         await fleet.until(lambda: "dead-address" in fleet.log.pages, seconds=60)
         assert told(fleet)[0] == "OUTAGE"
         await start(fleet, "sync")

@@ -43,7 +43,13 @@ def answers(answer: Answer) -> Fault:
 
 
 def scaled_to(count: int) -> Fault:
-    return lambda fleet: fleet.clusters[WEST].set_replicas(WEB, count, "kubectl")
+    """The checks prove nothing, so the count is the only evidence."""
+
+    def fault(fleet: DatabaseFleet) -> None:
+        fleet.clusters[WEST].set_replicas(WEB, count, "kubectl")
+        answers(Answer.INCONCLUSIVE)(fleet)
+
+    return fault
 
 
 REQUESTS_FAIL = "status page drill rollout plan move report"

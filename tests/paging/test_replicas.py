@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from failover.lab.virtual import run_virtual
+from failover.model.checks import Answer
 from failover.model.ids import ApplicationName
 from failover.model.inventory import Autoscaler
 from failover.model.journal import RunState
@@ -39,6 +40,12 @@ def row(fleet: FakeFleet, application: str) -> dict[str, Any]:
 def scale_everywhere(fleet: FakeFleet, ref: WorkloadRef, replicas: int) -> None:
     for world in fleet.clusters.values():
         world.set_replicas(ref, replicas, "kubectl")
+    # An ingress answers 503 for a Service without ready pods.
+    for name, world in fleet.clusters.items():
+        serves = replicas and not world.faults.never_ready
+        fleet.paths.answers["shop" if ref == WEB else SITE, name] = (
+            Answer.PASSED if serves else Answer.SERVER_ERROR
+        )
 
 
 def autoscale(fleet: FakeFleet, **fields: Any) -> None:
@@ -90,6 +97,7 @@ def test_clusters_whose_pods_start_later_keep_that_page_open_and_send_no_other()
         ]
         for world in fleet.clusters.values():
             world.faults.never_ready = False
+        fleet.paths.answers.clear()
         await fleet.until(lambda: not fleet.receivers.open, seconds=120)
         assert fleet.receivers.pages(PAGER.name) == ["no-replicas/shop"]
         await fleet.stop()
@@ -105,6 +113,7 @@ def test_the_offered_deploy_restores_an_application_that_was_scaled_to_zero(auto
         scale_everywhere(web.fleet, NGINX, 0)
         await web.fleet.until(lambda: web.fleet.receivers.open, seconds=75)
         assert condition(web.fleet, "no-replicas").commands == ("failover deploy site",)
+        web.fleet.paths.answers.clear()
         await web.deploy()
         await web.fleet.until(lambda: not web.fleet.receivers.open, seconds=75)
         assert (list(web.replicas.values()), told(web.fleet)) == ([2, 2, 2], ("OK", {}))
@@ -143,6 +152,7 @@ def test_no_page_where_no_replica_is_expected_or_nothing_is_known(case: str) -> 
                 del world.workloads[WEB]
             elif case in ("restart", "cold-start", "unread"):
                 world.set_replicas(WEB, 6, "kubectl")
+        fleet.paths.answers.clear()
         await fleet.clock.sleep(90)
         assert not {"no-replicas", "dead-address"} & set(fleet.log.pages)
         await fleet.stop()

@@ -41,7 +41,7 @@ COMPUTED = {
     *(kind.lower().replace("_", "-") for kind in VerdictKind if kind is not VerdictKind.HEALTHY),
     *VERDICT_CODES.values(),
     *("vantage-twice", "cluster-twice", "dns.silent"),
-    *("too-few-replicas", "surplus-replicas", "stuck-replicas"),
+    *("too-few-replicas", "surplus-replicas", "stuck-replicas", "served-without-replicas"),
 }
 """Codes that reach their constructor in a way that `raised()` does not follow."""
 

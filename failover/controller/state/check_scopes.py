@@ -102,6 +102,11 @@ def _check_scope(
         bool(application.workloads_at(one)) for one in application.clusters
     )
     wants |= not any(one.exists for one in every)  # as after a rename: something else may serve the name
+    idles = knative or any(
+        one.autoscaler and (one.autoscaler.idles or not one.autoscaler.min_replicas) for one in every
+    )
+    # The same goes for workloads that are at 0 everywhere without a known reason, such as Flagger's template.
+    wants |= not (idles or application.has_zero_replicas or application.deleted)
     suspended = {
         cluster
         for cluster in application.clusters
@@ -114,9 +119,6 @@ def _check_scope(
     scope = CheckScope(serving=serving, unlisted=unlisted)
     if not application.checked:
         return replace(scope, unchecked="its policy says `check: false`")
-    idles = knative or any(
-        one.autoscaler and (one.autoscaler.idles or not one.autoscaler.min_replicas) for one in every
-    )
     unread = bool(application.entries) and not every
     if application.data_probe is not None:
         return replace(scope, probe_only=idles or unread, awaited=awaited)

@@ -19,7 +19,7 @@ from failover.model.baselines import WorkloadBaselines
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import ClusterInventory, Demand, WaitCause
 from failover.model.journal import Run, StepState
-from failover.model.policy import Policy, Workload, WorkloadRef
+from failover.model.policy import Application, Policy, Workload, WorkloadRef
 from failover.model.replicas import ReplicaMode
 from failover.model.steps import WaitReadyStep
 from failover.model.time import Now
@@ -160,6 +160,11 @@ class DemandTracker:
                 )
                 demand = self._uncapped_demand(application.name, workload, inventories, moves, now)
                 self._ceilings.note(key, displaced, demand, ready[key], now.wall)
+
+    def has_run(self, application: Application) -> bool:
+        """Whether any of its workloads had a ready replica in the last 24 h."""
+        peaks = (self._peaks.get((application.name, workload.ref), {}) for workload in application.workloads)
+        return any(any(counts.values()) for counts in peaks)
 
     def demands(
         self,

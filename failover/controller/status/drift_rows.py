@@ -21,6 +21,7 @@ from failover.model.journal import Run, RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.service import ApplicationPlace
+from failover.model.text import join_abbreviated
 from failover.model.values import replace
 from failover.planner import DesiredState, DriftItem, find_drift
 from failover.planner.desired.dns_drift import removed_application_drift
@@ -52,6 +53,8 @@ class DriftRows:
             *(one for _, some in found.values() for one in some), *self._of_departed
         )
         keys = [(one.code, one.subject, one.application) for one in differences]
+        # `keys` are those of the drift as it was found, so its age continues when the checks begin to fail.
+        shown = map(self._trusting_checks, differences)
         self._since = {key: at for key, at in self._since.items() if self._may_be_hidden(key[2])} | {
             key: self._since.get(key) or StableStartTime(now) for key in keys
         }
@@ -64,17 +67,44 @@ class DriftRows:
                 command=one.command,
                 failing=list(one.failing),
                 dropped=one.dropped,
-                since=self._since[one.code, one.subject, one.application].text(now),
+                since=self._since[key].text(now),
             )
-            for one in differences
+            for key, one in zip(keys, shown, strict=True)
         ]
 
+    def _trusting_checks(self, drift: DriftItem) -> DriftItem:
+        """The drift without the failing clusters whose checks pass. If none is left, it only warns."""
+        if not drift.by_counts:
+            return drift
+        if failing := tuple(name for name in drift.failing if not self._is_served(drift.application, name)):
+            return replace(drift, failing=failing)
+        sentence = (
+            f"{drift.application} passes its checks in {join_abbreviated(drift.failing)}, although its workloads lack "
+            "replicas there; if another workload answers, such as Flagger's primary, add it to `workloads`, or a "
+            "failover will not scale it"
+        )
+        return replace(drift, code="served-without-replicas", sentence=sentence, failing=())
+
+    def _is_served(self, application: ApplicationName, cluster: ClusterName) -> bool:
+        return self._context.services.of(application, cluster).is_seen_to_serve
+
     def empty_places(self) -> set[ApplicationPlace]:
-        """Where the last `rows` call found a cluster in DNS without a ready replica."""
+        """Where the last `rows` call found a cluster in DNS without a ready replica.
+
+        Workloads that have not run lately never served the clients, so their count means nothing where the checks pass.
+        """
         drift = _without_duplicates(
             *(one for _, some in self._found.values() for one in some), *self._of_departed
         )
-        return {(one.application, cluster) for one in drift for cluster in one.failing}
+        has_run, named = self._context.demand.has_run, self._context.policy.application
+        return {
+            (one.application, cluster)
+            for one in drift
+            for cluster in one.failing
+            if not one.by_counts
+            or has_run(named(one.application))
+            or not self._is_served(one.application, cluster)
+        }
 
     def shortages(self) -> dict[ApplicationPlace, tuple[int, int]]:
         """The ready and the needed replicas, where the last `rows` call found too few."""

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from failover.controller.state.context import Context
 from failover.controller.status.start_time import StableStartTime
 from failover.health.checks.series import PAGE_AFTER_S
+from failover.health.service.merge import trusting_checks
 from failover.health.service.onset import inherited
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.service import ApplicationHealth, FailureCause, ServiceHealth, ServiceState
@@ -41,7 +42,8 @@ class ServiceRows:
         seen_at = now.mono - abs(now.wall.timestamp() - seconds_of(stored.get("at")))
         for row in stored.get("applications", ()):
             name, services = ApplicationName(row["name"]), self._context.services
-            for one in sorted(row.get("failures", ()), key=lambda one: -seconds_of(one["since"])):
+            failures = (*row.get("failures", ()), *row.get("lacking_replicas", ()))
+            for one in sorted(failures, key=lambda one: -seconds_of(one["since"])):
                 since = now.mono - max(0.0, now.wall.timestamp() - seconds_of(one["since"]))
                 shortage = one["cause"] == FailureCause.TOO_FEW_REPLICAS
                 moved = one["cause"] == FailureCause.OLD_ANSWERS
@@ -61,7 +63,19 @@ class ServiceRows:
         series = [one.since for one in clocks.values() if len(one.outages) > 1]
         status["outage_series_since"] = self._starts[min(series)].text(now) if series else None
         for row in status["applications"]:
-            health = values[name := ApplicationName(row["name"])]
+            assessed = values[name := ApplicationName(row["name"])]
+            # Drift that still names failing clusters is not about counts, such as clients outside their writer's region.
+            drift = (difference for difference in status["differences"] if difference["application"] == name)
+            unseen = (
+                {cluster for difference in drift for cluster in difference["failing"]}
+                if assessed.failing
+                else ()
+            )
+            health = trusting_checks(assessed, unless_in=unseen)
+            if served := [cluster for cluster in assessed.failing if cluster not in health.failing]:
+                row["lacking_replicas"] = [
+                    self._failure_row(cluster, assessed.places[cluster], now) for cluster in served
+                ]
             for place in row["clusters"]:
                 self._fill_place(name, place, health.places[ClusterName(place["cluster"])], now)
             row["service"], row["service_reason"] = health.state.value, health.sentence

@@ -1,9 +1,10 @@
 """Computes the value of one application in each cluster, and of the application as a whole.
 
 Any failure outweighs any pass: if Prometheus counts failed checkouts in `west`, `shop` fails there although its probe passes.
+Replica counts are the exception for the status, because they only predict failed requests (`trusting_checks`).
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from failover.health.service.evidence import PlaceEvidence, failed_requests, failures_in
 from failover.health.service.onset import Onset, continued, faded
@@ -115,11 +116,7 @@ def assess_application(
     # Requests through a proxy (cluster "") add nothing once a cluster is known to fail.
     failing = sorted(filter(None, failing), key=lambda name: not evidence[name].has_clients) or failing
     everywhere = bool(failing) and _fail_alike(used)
-    if failing:
-        where = "in every cluster, " if everywhere else f"in {failing[0]}, " if failing[0] else ""
-        state, sentence = ServiceState.FAILING, where + places[failing[0]].sentence
-    else:
-        state, sentence = _without_failure(used, unchecked)
+    state, sentence = _summary(places, failing, everywhere=everywhere, unchecked=unchecked)
     return ApplicationHealth(
         state=state,
         sentence=sentence,
@@ -128,6 +125,40 @@ def assess_application(
         everywhere=everywhere,
         awaits_evidence=any(_failed_until_data_ended(evidence[name]) for name in used),
     ), after | unseen
+
+
+def trusting_checks(health: ApplicationHealth, *, unless_in: Collection[str]) -> ApplicationHealth:
+    """The values for the status: a cluster whose checks pass serves, however few replicas it has.
+
+    Something that the policy does not count may answer, or fewer replicas may be enough. The evidence stays in `failures`, so
+    drills and rollouts still heed it. `unless_in`: clusters with a fault that no check can see.
+    """
+    served = [
+        name for name in health.failing if name not in unless_in and health.places[name].is_seen_to_serve
+    ]
+    if not served:
+        return health
+    places = dict(health.places)
+    for name in served:
+        sentence = f"the check passes, although {places[name].sentence}"
+        places[name] = replace(places[name], state=ServiceState.SERVING, sentence=sentence, cause=None)
+    failing = tuple(name for name in health.failing if name not in served)
+    state, sentence = _summary(places, failing, everywhere=False, unchecked="")
+    return replace(health, state=state, sentence=sentence, places=places, failing=failing, everywhere=False)
+
+
+def _summary(
+    places: Mapping[ClusterName, ServiceHealth],
+    failing: Sequence[ClusterName],
+    *,
+    everywhere: bool,
+    unchecked: str,
+) -> tuple[ServiceState, str]:
+    if not failing:
+        used = {name: place for name, place in places.items() if place.has_clients and place.expected}
+        return _without_failure(used, unchecked)
+    where = "in every cluster, " if everywhere else f"in {failing[0]}, " if failing[0] else ""
+    return ServiceState.FAILING, where + places[failing[0]].sentence
 
 
 def _failed_until_data_ended(seen: PlaceEvidence) -> bool:

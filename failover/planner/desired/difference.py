@@ -14,5 +14,7 @@ class DriftItem:
     sentence: str
     command: str
     failing: tuple[ClusterName, ...] = ()
+    by_counts: bool = False
+    """Unless those clusters are down, `failing` follows from replica counts. Checks that pass then overrule it."""
     dropped: bool = False
     """It concerns a DNS name that has left the policy."""

@@ -195,12 +195,8 @@ def _dead_address(
     else:
         remedy = "" if goal != current else f"failover explain {application.name}"
     more = f" (and {len(failing) - 1} more)" if len(failing) > 1 else ""
-    yield one.difference(
-        "dead-address",
-        f"DNS record {name.prose_label} sends clients to {first}, which {why}{more}",
-        remedy,
-        failing,
-    )
+    sentence = f"DNS record {name.prose_label} sends clients to {first}, which {why}{more}"
+    yield replace(one.difference("dead-address", sentence, remedy, failing), by_counts=True)
 
 
 def _wrong_region_drift(one: _ApplicationDNSName, current: frozenset[str]) -> Iterator[DriftItem]:

@@ -60,6 +60,7 @@ def no_replicas_drift(fleet: FleetView, application: Application) -> Iterator[Dr
             f"{join_abbreviated(failing)}. {advice}",
             command=f"failover {'deploy' if deployed else 'explain'} {name}",
             failing=tuple(failing),
+            by_counts=True,
         )
 
 
