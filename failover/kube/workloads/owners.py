@@ -15,16 +15,14 @@ PRIMARY_SUFFIX = "-primary"
 GROUPING = ("app.k8s.io", "Application")
 """With `addOwnerRef` it owns its components, but only so that they are deleted with it."""
 
-Metadata = Mapping[str, Any]
 
-
-def has_operator(metadata: Metadata) -> bool:
+def has_operator(metadata: Mapping[str, Any]) -> bool:
     """Whether an owner may set the replicas of this workload or autoscaler at any time."""
     harmless = (GROUPING, CANARY) if template_of(metadata) else (GROUPING,)
     return any(_group_and_kind(owner) not in harmless for owner in metadata.get("ownerReferences") or ())
 
 
-def template_of(metadata: Metadata) -> str:
+def template_of(metadata: Mapping[str, Any]) -> str:
     """For Flagger's primary, the name of the Deployment that it copies; otherwise ""."""
     name: str = metadata["name"]
     owners = map(_group_and_kind, metadata.get("ownerReferences") or ())
