@@ -158,8 +158,9 @@ class IncidentPager:
             return first
         if not all(one.left_to_automation for one in related):
             return None
-        # An incident's `lasting` counts failed requests only. `replicas-lacking` pages when it has lasted as long.
-        lacking = [one for one in conditions if one.code == "replicas-lacking"]
+        # An incident's `lasting` counts failed requests only. A lack of replicas pages when it has lasted as long.
+        short = {row["name"] for row in self._status["applications"] if row.get("lacking_replicas")}
+        lacking = [one for one in conditions if one.code == "clients-fail" and one.subject in short]
         if not own:
             return (
                 first

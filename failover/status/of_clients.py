@@ -1,6 +1,6 @@
 """Derives the condition `clients-fail`, which reports that requests to an application fail, whatever the cause.
 
-If only replica counts suggest that, and the checks pass, the condition is `replicas-lacking`.
+If only replica counts suggest that, and the checks pass, it says so, and is no outage.
 """
 
 from collections.abc import Iterator, Mapping
@@ -44,7 +44,6 @@ def failing_client_conditions(status: Status) -> Iterator[Condition]:
     """One condition for each failing application. It warns at once, and pages after a minute."""
     regions = {one["name"]: one["region"] for one in status["clusters"]}
     for application in status["applications"]:
-        yield from _lacking_replica_conditions(status, application, regions)
         # An endpoint can be known to be dead before any verdict, or without a probe.
         no_verdict = {("verdict", one["cluster"]) for one in application["clusters"] if one["serves"]}
         failures = [
@@ -79,6 +78,9 @@ def failing_client_conditions(status: Status) -> Iterator[Condition]:
             rank=DEFAULT if pages or _continues_outage(application) else Rank.FAILING,
             where=f" in {clusters}" if clusters else "",
         )
+    # These come last, because the first of two conditions with one key keeps its sentence.
+    for application in status["applications"]:
+        yield from _lacking_replica_conditions(status, application, regions)
 
 
 def _lacking_replica_conditions(
@@ -88,15 +90,18 @@ def _lacking_replica_conditions(
     if not (lacking := application.get("lacking_replicas")):
         return
     name, remedy = application["name"], shortage_remedy(status, application)
+    where = " in " + join_abbreviated((row["cluster"] for row in lacking), FAILURES_NAMED)
     counts = " ".join(_describe_failure(row, regions) for row in lacking[:FAILURES_NAMED])
     yield Condition.of(
-        "replicas-lacking",
+        "clients-fail",
         name,
         sentence=f"{name} passes its checks, but lacks replicas. {counts}",
         since=min(row["since"] for row in lacking),
         commands=(*([remedy.command] if remedy else []), f"failover explain {name}"),
         severity=DEFAULT if any(row["lasting"] for row in lacking) else Severity.WARN,
-        clusters=join_abbreviated((row["cluster"] for row in lacking), FAILURES_NAMED),
+        rank=Rank.FAILING,
+        summary=f"{name} passes its checks, but lacks replicas for its traffic{where}",
+        where=where,
     )
 
 

@@ -76,7 +76,9 @@ def waits_for_resolvers(status: Status, application: str) -> bool:
     """Whether its clients fail only where a sync has just taken a dead address out of DNS. Nobody can shorten the TTL."""
     dead = {one["name"] for one in status["clusters"] if one.get("dead_addresses")}
     row = next((one for one in status["applications"] if one["name"] == application), None) if dead else None
-    if row is None or any(one["cluster"] not in dead for one in row.get("failures", ())):
+    if row is None or row.get("lacking_replicas"):
+        return False
+    if any(one["cluster"] not in dead for one in row.get("failures", ())):
         return False
     since = (
         seconds_of(status["at"]) - max((one["ttl"] or 0 for one in row["records"]), default=0) - CHECKS_LAG_S

@@ -544,14 +544,6 @@ TABLE: Mapping[str, ConditionKind] = {
         present=False,
         part=CausePart.REPLICAS,
     ),
-    "replicas-lacking": ConditionKind(
-        PAGE,
-        Rank.FAILING,
-        TASK,
-        "clients-fail",
-        "{subject} passes its checks, but lacks replicas for its traffic in {clusters}",
-        part=CausePart.CLIENTS,
-    ),
     "uneven": ConditionKind(
         WARN,
         Rank.REPLICAS,

@@ -170,7 +170,7 @@ def test_an_evacuation_that_a_cordon_leaves_incomplete_pages_once_beside_the_inc
         assert ("overloaded" in cause.summary, cause.command) == (True, "failover uncordon region/north")
         fleet.revive_cluster(SOUTH)
         await fleet.until(lambda: "loss-unseen" not in conditions(fleet), seconds=60)
-        assert "replicas-lacking" in conditions(fleet), "north has 3 of 6 replicas for all clients"
+        assert "clients-fail" in conditions(fleet), "north has 3 of 6 replicas for all clients"
         back = {"verb": "start", "kind": "failback", "domain": "region/south", "overrides": ["not-stable"]}
         assert "error" not in await fleet.controller.command({**PERSON, **back})
         await fleet.until(lambda: not fleet.receivers.open, seconds=200, step=5)

@@ -16,7 +16,7 @@ from tests.support.policies import NAME, WEB
 
 async def until_it_pages(fleet: FakeFleet) -> tuple[str, ...]:
     """Returns the commands that `status` offers for the overloaded cluster."""
-    await fleet.until(lambda: told(fleet)[1].get("replicas-lacking") == "page", seconds=90, step=5)
+    await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=90, step=5)
     found = conditions_of(fleet.controller.status(), fleet.clock.now().wall.timestamp())
     return next(one.commands for one in found if one.code == "uneven")
 
@@ -42,11 +42,11 @@ def test_a_restart_does_not_begin_the_minute_before_the_page_anew() -> None:
         fleet = await a_healthy_fleet()
         await fleet.clock.sleep(30)
         fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
-        await fleet.until(lambda: told(fleet)[1].get("replicas-lacking") == "warn", seconds=30, step=1)
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "warn", seconds=30, step=1)
         await fleet.clock.sleep(45)
         await fleet.crash()
         fleet.boot()
-        await fleet.until(lambda: told(fleet)[1].get("replicas-lacking") == "page", seconds=40, step=2)
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=40, step=2)
         await fleet.stop()
 
     run_virtual(story())
@@ -59,12 +59,12 @@ def test_a_standby_that_takes_over_does_not_begin_that_minute_anew() -> None:
         await fleet.clock.sleep(30)
         fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
         await fleet.until(
-            lambda: ("replicas-lacking", "shop") in leader.conditions.conditions, seconds=30, step=1
+            lambda: ("clients-fail", "shop") in leader.conditions.conditions, seconds=30, step=1
         )
         await fleet.clock.sleep(45)
         dies(fleet, leader)
         await fleet.until(lambda: standby.acting, seconds=20)
-        await fleet.until(lambda: told(fleet)[1].get("replicas-lacking") == "page", seconds=30, step=2)
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=30, step=2)
         await fleet.stop()
 
     run_virtual(story())
@@ -76,11 +76,11 @@ def test_an_overload_that_moves_to_another_cluster_does_not_begin_that_minute_an
         await fleet.clock.sleep(30)
         first, second, *_ = fleet.clusters.values()
         first.set_replicas(WEB, 1, "kubectl")
-        await fleet.until(lambda: told(fleet)[1].get("replicas-lacking") == "warn", seconds=30, step=1)
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "warn", seconds=30, step=1)
         await fleet.clock.sleep(35)
         first.set_replicas(WEB, 6, "kubectl")
         second.set_replicas(WEB, 1, "kubectl")
-        await fleet.until(lambda: told(fleet)[1].get("replicas-lacking") == "page", seconds=40, step=2)
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=40, step=2)
         await fleet.stop()
 
     run_virtual(story())
@@ -91,16 +91,16 @@ def test_a_zone_that_cannot_be_read_for_a_while_does_not_begin_that_minute_anew(
         fleet = await a_healthy_fleet()
         await fleet.clock.sleep(30)
         fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
-        await fleet.until(lambda: told(fleet)[1].get("replicas-lacking") == "warn", seconds=30, step=1)
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "warn", seconds=30, step=1)
         primary = fleet.zones["example-test"].primary
         primary.stopped = True
         await fleet.until(lambda: "zone-unreadable" in told(fleet)[1], seconds=50, step=1)
         fleet.clusters["west-1"].set_replicas(WEB, 2, "kubectl")  # whether these suffice is unknown
-        await fleet.until(lambda: "replicas-lacking" not in told(fleet)[1], seconds=50, step=1)
+        await fleet.until(lambda: "clients-fail" not in told(fleet)[1], seconds=50, step=1)
         await fleet.clock.sleep(55)
         primary.stopped = False
-        await fleet.until(lambda: "replicas-lacking" in told(fleet)[1], seconds=40, step=1)
-        assert told(fleet)[1]["replicas-lacking"] == "page"
+        await fleet.until(lambda: "clients-fail" in told(fleet)[1], seconds=40, step=1)
+        assert told(fleet)[1]["clients-fail"] == "page"
         await fleet.stop()
 
     run_virtual(story())
@@ -111,11 +111,11 @@ def test_a_known_overload_pages_on_time_while_the_zone_cannot_be_read() -> None:
         fleet = await a_healthy_fleet()
         await fleet.clock.sleep(30)
         fleet.clusters["west-1"].set_replicas(WEB, 1, "kubectl")
-        await fleet.until(lambda: told(fleet)[1].get("replicas-lacking") == "warn", seconds=30, step=1)
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "warn", seconds=30, step=1)
         fleet.zones["example-test"].primary.stopped = True
-        await fleet.until(lambda: told(fleet)[1]["replicas-lacking"] == "page", seconds=62, step=2)
+        await fleet.until(lambda: told(fleet)[1]["clients-fail"] == "page", seconds=62, step=2)
         fleet.clusters["west-1"].set_replicas(WEB, 6, "kubectl")
-        await fleet.until(lambda: "replicas-lacking" not in told(fleet)[1], seconds=30, step=2)
+        await fleet.until(lambda: "clients-fail" not in told(fleet)[1], seconds=30, step=2)
         await fleet.stop()
 
     run_virtual(story())
@@ -131,8 +131,8 @@ def test_changes_to_the_zone_do_not_begin_that_minute_anew() -> None:
         for _ in range(120):
             observed.zones_changed(list(observed.zones))
             await fleet.clock.sleep(0.25)
-        await fleet.until(lambda: "replicas-lacking" in told(fleet)[1], seconds=30, step=1)
-        assert told(fleet)[1]["replicas-lacking"] == "page"
+        await fleet.until(lambda: "clients-fail" in told(fleet)[1], seconds=30, step=1)
+        assert told(fleet)[1]["clients-fail"] == "page"
         await fleet.stop()
 
     run_virtual(story())

@@ -20,7 +20,7 @@ def test_withheld_records_warn_and_page_only_if_the_others_are_overloaded(record
         assert told(fleet)[1] == {"withheld": "warn"}
         assert "west-1" in sentence_of(fleet, "withheld")
         fleet.zone.unhealthy = {"south", "west"}
-        await fleet.until(lambda: told(fleet)[1].get("replicas-lacking") == "page", seconds=75, step=2)
+        await fleet.until(lambda: told(fleet)[1].get("clients-fail") == "page", seconds=75, step=2)
         fleet.zone.unhealthy = set()
         await fleet.until(lambda: told(fleet) == ("OK", {}), seconds=90, step=5)
         await fleet.stop()

@@ -23,7 +23,8 @@ def test_a_lack_of_replicas_is_an_outage_only_once_the_checks_fail(counts: tuple
             await fleet.clock.sleep(5)
             assert told(fleet)[0] != "OUTAGE"
             assert (row(fleet, "shop")["service"], row(fleet, "shop")["failures"]) == ("serving", [])
-        assert (told(fleet)[0], fleet.receivers.pages(PAGER.name)) == ("WARNING", ["replicas-lacking/shop"])
+        assert (told(fleet)[0], fleet.receivers.pages(PAGER.name)) == ("WARNING", ["clients-fail/shop"])
+        assert "passes its checks, but lacks replicas" in fleet.receivers.received[-1].message.title
         fleet.paths.answers["shop", CLUSTERS[-1]] = Answer.SERVER_ERROR
         await fleet.until(lambda: told(fleet)[0] == "OUTAGE", seconds=30, step=2)
         await fleet.stop()

@@ -40,7 +40,7 @@ async def evaluate_in_time(world: SimulatedWorld) -> None:
                 age_s = world.mono - first_seen.setdefault(key, before.get(key, world.mono))
                 if one.severity is Severity.PAGE:
                     is_due |= PAGE_RECHECK_S <= age_s < PAGE_RECHECK_S + PRODUCTION_INTERVAL_S
-                elif one.code in ("clients-fail", "replicas-lacking"):
+                elif one.code == "clients-fail":
                     is_due |= PAGE_AFTER_S <= age_s < PAGE_AFTER_S + PRODUCTION_INTERVAL_S
             if is_due:
                 watch.fresh_status()

@@ -29,16 +29,7 @@ NON_PAGING_CODES = frozenset(
 )
 """Conditions that must not page: they concern the past, or do not hurt clients."""
 LEFT_TO_PEOPLE = frozenset(
-    {
-        "approval",
-        "not-moved",
-        "refused",
-        "dead-address",
-        "replicas-lacking",
-        "run-partial",
-        "uneven",
-        "promise",
-    }
+    {"approval", "not-moved", "refused", "dead-address", "run-partial", "uneven", "promise"}
 )
 """Additional pages that are allowed when automation may not or cannot handle a loss alone."""
 
