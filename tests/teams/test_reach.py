@@ -6,7 +6,7 @@ application would then scale, publish and probe with the platform's documents.
 
 import json
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from itertools import product
 from pathlib import Path
@@ -357,6 +357,45 @@ def test_flaggers_copy_goes_with_its_original() -> None:
     push = push_of("alpha", {"workloads": [COMMON | {"name": "api-primary"}]})
     assert "`ignoreWorkloads`" in refusal(sharing({"ignoreWorkloads": ["api"]}), push)
     assert "application beta" in refusal(sharing(beta={"workloads": [COMMON | {"name": "api"}]}), push)
+
+
+DATABASE = """
+---
+apiVersion: failover/v1alpha1
+kind: Database
+metadata: {name: orders}
+spec:
+  driver: cloudnative-pg
+  members:
+    - {cluster: north-1, namespace: common, name: orders, host: north.example.net}
+    - {cluster: south-1, namespace: common, name: orders, host: south.example.net}
+  dns: {name: orders.example.test, zone: example}
+"""
+POSTGRES = COMMON | {"kind": "Cluster", "apiVersion": "postgresql.cnpg.io/v1", "name": "orders"}
+
+
+@pytest.mark.parametrize(
+    ("spec", "objects", "owner"),
+    [
+        ({"workloads": [POSTGRES]}, [], "database orders"),
+        (
+            {},
+            [an_object("Ingress", "networking.k8s.io/v1", spec={"rules": [{"host": "orders.example.test"}]})],
+            "database orders",
+        ),
+        ({"dns": [{"name": "north.example.test"}]}, [], "cluster north-1"),
+    ],
+)
+def test_a_team_takes_nothing_from_a_database_or_a_cluster(
+    spec: Data, objects: list[Data], owner: str
+) -> None:
+    bundle, endpoint = sharing(), "ipv4: [192.0.2.1]"
+    files = {
+        name: text.replace(endpoint, f"{endpoint}, hostname: north.example.test")
+        + DATABASE * (endpoint in text)
+        for name, text in bundle.files.items()
+    }
+    assert owner in refusal(replace(bundle, files=files), push_of("alpha", spec, *objects))
 
 
 def test_a_namespace_is_shared_before_the_other_team_has_pushed() -> None:
