@@ -120,11 +120,21 @@ class IncidentPager:
         return (
             bool(ends and ends[-1])
             and seconds_of(self._status["at"]) - seconds_of(ends[-1]) >= AFTERMATH_S
-            and not page.cause.startswith("application/")
+            and not self._has_failed_lately(page.cause)
             and (page.code, page.subject) not in present
             and not _place_fails(self._status, page)
             and not (page.code == INCIDENT and _awaits_failback(self._status, page.regions[0]))
         )
+
+    def _has_failed_lately(self, cause_key: str) -> bool:
+        """Whether the cause is an application whose clients have failed within `AFTERMATH_S`."""
+        kind, _, name = cause_key.partition("/")
+        if kind != "application":
+            return False
+        now = self._status["at"]
+        ends = [clients["until"] or now for clients in self._row["clients"] if clients["application"] == name]
+        # The incident lists only so many applications, so one that is missing may still fail.
+        return not ends or seconds_of(now) - seconds_of(ends[0]) < AFTERMATH_S
 
     def _decisions(self) -> Iterator[PagingAlert]:
         """An approval or a promotion has its own page, so that receivers can route it by its code."""

@@ -52,7 +52,7 @@ def with_end(
     if _is_being_handled(row, status) or not _is_served(row, status):
         return {**row, "quiet_since": None}
     quiet_since = row["quiet_since"] or at
-    calm_s = CALM_MIN_S if _has_failed_back(row, status) else row["calm_s"]
+    calm_s = CALM_MIN_S if has_failed_back(row, status) else row["calm_s"]
     if seconds_of(at) - seconds_of(quiet_since) < calm_s:
         return {**row, "quiet_since": quiet_since}
     return {
@@ -145,7 +145,7 @@ def _is_served(row: IncidentRow, status: Status) -> bool:
     return True
 
 
-def _has_failed_back(row: IncidentRow, status: Status) -> bool:
+def has_failed_back(row: IncidentRow, status: Status) -> bool:
     """Whether a person has declared the trouble over, by a failback after the last failed request."""
     since = seconds_of(row["failed_until"] or row["began_at"])
     return any(

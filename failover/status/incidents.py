@@ -14,7 +14,7 @@ from failover.status.causes import IncidentCause
 from failover.status.condition import Severity
 from failover.status.document import Status
 from failover.status.incident_causes import recorded_causes
-from failover.status.incident_ends import CALM_MIN_S, ClientFailure, with_end
+from failover.status.incident_ends import CALM_MIN_S, ClientFailure, has_failed_back, with_end
 from failover.status.incident_rows import INCIDENT_PREFIX, HurtApplicationRow, IncidentRow
 from failover.status.times import seconds_of
 
@@ -93,6 +93,8 @@ def _joins(cause: IncidentCause, row: IncidentRow, own: Sequence[IncidentCause],
     idle_s = seconds_of(status["at"]) - max(map(seconds_of, times))
     if row["causes"] and not row["hurts"] and idle_s > JOINS_WITHIN_S:
         return False
+    if row["quiet_since"] and has_failed_back(row, status):
+        return False  # a person has declared that trouble over
     applications = set(row["applications"]).union(*(one.applications for one in own))
     regions = set(row["regions"]).union(*(one.regions for one in own))
     if cause.applications and applications:  # two bad releases share their regions, and nothing else
