@@ -398,6 +398,91 @@ def test_a_team_takes_nothing_from_a_database_or_a_cluster(
     assert owner in refusal(replace(bundle, files=files), push_of("alpha", spec, *objects))
 
 
+def labelled(team: str) -> Data:
+    return {"workloads": [COMMON | {"selector": {"matchLabels": {"team": team}}}]}
+
+
+def test_the_labels_of_a_manifest_take_no_workload_from_another_selector() -> None:
+    push = push_of("alpha", {}, deployment(name="beta-api", labels={"team": "alpha"}, **COMMON))
+    advice = refusal(sharing(labelled("alpha"), labelled("beta")), push)
+    assert "application beta" in advice
+    assert "such as `alpha-`" in advice
+    assert "ignoreWorkloads" not in advice, "that would unprotect the workload of beta"
+
+
+def test_a_reserved_prefix_shares_a_namespace() -> None:
+    bundle = sharing(
+        labelled("alpha") | {"ignoreWorkloads": ["beta-*"]},
+        labelled("beta") | {"ignoreWorkloads": ["alpha-*"]},
+    )
+    policy = review(bundle, push_of("alpha", {}, deployment(name="alpha-new", **COMMON))).result.policy
+    assert {name for *_, name in scaled_by(policy, "alpha")} == {"alpha-new", "api", "web"}
+    assert {name for *_, name in scaled_by(policy, "beta")} == {"beta-api"}
+    assert "application beta" in refusal(bundle, push_of("alpha", {}, deployment(name="beta-api", **COMMON)))
+
+
+@pytest.mark.parametrize("has_selector", [True, False])
+def test_a_team_need_not_name_what_its_selector_finds(has_selector: bool) -> None:
+    bundle = sharing(labelled("alpha") if has_selector else {}, labelled("beta"))
+    advice = refusal(bundle, push_of("alpha", {"workloads": [COMMON | {"name": "api"}]}))
+    assert ("need not name it" in advice) == has_selector
+    assert "ignoreWorkloads" not in advice
+
+
+PATRONI = """
+---
+apiVersion: failover/v1alpha1
+kind: Database
+metadata: {name: stock}
+spec:
+  driver: patroni
+  fence: best-effort
+  members:
+    - {cluster: north-1, namespace: common, statefulSet: stock, host: a.example.net}
+    - {cluster: south-1, namespace: common, statefulSet: stock, host: b.example.net}
+  dns: {name: stock.example.test, zone: example}
+"""
+
+
+@pytest.mark.parametrize(
+    ("spec", "owner"),
+    [
+        ({"dns": [{"name": "beta.example.test"}]}, "belongs to the application beta"),
+        ({"dns": [{"name": "granted.example.test"}]}, "belongs to the application beta"),
+        ({"dns": [{"name": "stock.example.test"}]}, "belongs to the database stock"),
+        (labelled("beta"), "application beta, which uses this namespace too: repeat the platform's selector"),
+        ({"workloads": [COMMON | {"name": "gateway"}]}, "belongs to the application beta"),
+        ({"workloads": [COMMON | {"kind": "StatefulSet", "name": "stock"}]}, "belongs to the database stock"),
+    ],
+)
+def test_a_collision_is_refused_in_the_teams_file_and_names_the_owner(spec: Data, owner: str) -> None:
+    hosts = ["*.example.test", "granted.example.test"]
+    team = {"namespaces": ["alpha", "common"], "fields": ["workloads", "dns"], "hosts": hosts}
+    beta = {
+        "workloads": [*labelled("beta")["workloads"], COMMON | {"name": "gateway"}],
+        "dns": [{"name": "beta.example.test"}, {"name": "granted.example.test"}],
+    }
+    bundle = sharing(labelled("alpha") | {"team": team}, beta)
+    bundle = replace(bundle, files={**bundle.files, "databases.yaml": PATRONI})
+    push = push_of("alpha", spec)
+    evidence = refusal(bundle, push)
+    file, line, _ = evidence.split(":", 2)
+    assert file == push.file
+    assert push.text.splitlines()[int(line) - 1].startswith("  - ")
+    assert owner in evidence
+
+
+def test_a_name_that_another_team_has_pushed_stays_its_own() -> None:
+    spec = {"dns": [{"name": "free.example.test"}]}
+    bundle = with_push(sharing(), review(sharing(), push_of("beta", spec)).push)
+    assert "belongs to the application beta" in refusal(bundle, push_of("alpha", spec))
+
+
+def test_a_mistake_that_takes_nothing_stays_an_error() -> None:
+    with pytest.raises(PolicyError, match="nowhere"):
+        review(sharing(), push_of("alpha", {"dns": [{"name": "free.example.test", "clusters": ["nowhere"]}]}))
+
+
 def test_a_namespace_is_shared_before_the_other_team_has_pushed() -> None:
     assert "application beta" in refusal(sharing(), push_of("alpha", {"workloads": [COMMON]}))
 

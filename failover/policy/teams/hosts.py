@@ -106,12 +106,16 @@ def host_problem(host: str, team: Team, claimed: Sequence[HostClaim]) -> str:
             continue
         carved_out = any(pattern != other and _covers(other, pattern) for pattern in patterns)
         if _covers(host, other) or (_covers(other, host) and not carved_out):
-            return f"the host name {other} belongs to the {kind} {owner}, so this team may not use it"
+            return host_taken(other, kind, owner)
     return (
         ""
         if any_host or patterns
         else f'is not allowed for this team: it needs `team.hosts: ["{host}"]` in the platform\'s policy'
     )
+
+
+def host_taken(host: str, kind: str, owner: str) -> str:
+    return f"the host name {host} belongs to the {kind} {owner}, so this team may not use it"
 
 
 def _covers(pattern: str, host: str) -> bool:

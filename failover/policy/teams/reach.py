@@ -32,7 +32,7 @@ from failover.policy.documents import (
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.marked import Path_, dotted
 from failover.policy.placing import ref_of, refs_of, resolve_placement
-from failover.policy.teams.hosts import HostClaim, host_problem, manifest_hosts, platform_hosts
+from failover.policy.teams.hosts import HostClaim, host_problem, host_taken, manifest_hosts, platform_hosts
 from failover.policy.teams.overlay import Team
 
 Breach = tuple[Path_, str]
@@ -103,6 +103,19 @@ class Reach:
 
     def breaches(self, team: Team) -> Iterator[Breach]:
         """Yields what the team's `workloads` and `dns` may not say, by path in `spec`."""
+        yield from self._workload_breaches(team)
+        for number, dns in enumerate(team.merged.document.spec.dns if "dns" in team.own_fields else ()):
+            for path, sentence in self._dns_breaches(team, dns, self.hosts):
+                yield ("dns", number, *path), sentence
+
+    def collisions(self, team: Team) -> Iterator[Breach]:
+        """Like `breaches`, for a push with which the policy does not load: it relies on no cluster or zone that the push names."""
+        yield from self._workload_breaches(team)
+        for number, dns in enumerate(team.merged.document.spec.dns if "dns" in team.own_fields else ()):
+            if owner := next(self._record_owners(team, dns), None):
+                yield ("dns", number, "name"), host_taken(dns.name, *owner)
+
+    def _workload_breaches(self, team: Team) -> Iterator[Breach]:
         spec = team.merged.document.spec
         for number, entry in enumerate(spec.workloads if "workloads" in team.own_fields else ()):
             if entry.namespace not in team.boundary.namespaces:
@@ -110,13 +123,9 @@ class Reach:
                 continue
             sentences = [self._selector_problem(team, entry)]
             sentences += [
-                _alias_problem(team, ref) or self.problem(team, SpelledObject.of_workload(ref), scales=True)
-                for ref in refs_of(entry)
+                _alias_problem(team, ref) or self._naming_problem(team, ref) for ref in refs_of(entry)
             ]
             yield from ((("workloads", number), sentence) for sentence in sentences if sentence)
-        for number, dns in enumerate(spec.dns if "dns" in team.own_fields else ()):
-            for path, sentence in self._dns_breaches(team, dns, self.hosts):
-                yield ("dns", number, *path), sentence
 
     def problem(self, team: Team, target: SpelledObject, *, scales: bool) -> str:
         """Why the team may not use an object, or "". `scales`: it would set the object's replicas."""
@@ -240,10 +249,13 @@ class Reach:
         ]
         if named := next((claim for claim in rivals if claim.target.name), None):
             return f"belongs to the {'database' if named.of_database else 'application'} {named.owner}"
-        if rivals:  # The workload's labels are unknown here, so only the platform can assign it.
+        # The labels in a manifest prove nothing. A live workload of that name may have the rival's, now or later, and a drain
+        # would scale it for this team, because a name wins over labels. The advice must not unprotect such a workload.
+        if rivals:
             return (
-                f"may belong to the application {rivals[0].owner}, which selects workloads in this namespace: "
-                f"ask the platform administrator to add {target.name} to its `ignoreWorkloads`"
+                f"may belong to the application {rivals[0].owner}, which selects workloads in this namespace: use a name "
+                f"with a prefix that the platform has reserved for your team, such as `{team.name}-` "
+                "(docs/guides/teams.md#share-a-namespace)"
             )
         ignored = team.platform.document.spec.ignore_workloads
         if scales and any(_matches(name, ignored) for name in target.names):
@@ -252,6 +264,21 @@ class Reach:
                 f"ask the platform administrator to list {target.name} under `workloads`"
             )
         return ""
+
+    def _naming_problem(self, team: Team, ref: WorkloadRef) -> str:
+        """Why the team may not name a workload under `workloads`, or ""."""
+        target = SpelledObject.of_workload(ref)
+        sentence = self.problem(team, target, scales=True)
+        claims = [claim for claim in self._platform_claims[ref.namespace] if claim.covers(target)]
+        selecting = {claim.owner for claim in claims if not claim.target.name}
+        is_named = any(claim.target.name for claim in claims)
+        if sentence and team.name in selecting and len(selecting) > 1 and not is_named:
+            return (
+                f"may belong to the application {min(selecting - {team.name})}, which selects workloads in this namespace. "
+                f"If {ref.name} is yours, you need not name it: the platform's selector for {team.name} finds your "
+                "workloads. Remove `workloads`, or repeat that selector in it"
+            )
+        return sentence
 
     def _selector_problem(self, team: Team, entry: WorkloadDocument) -> str:
         """In a shared namespace, a team may only repeat the platform's selectors.
@@ -267,10 +294,19 @@ class Reach:
             if (target, entry.requirements) in given:
                 continue
             for claim in self._platform_claims[entry.namespace]:
-                if claim.of_database and claim.target.spellings & target.spellings:
+                if (
+                    _CLOUDNATIVE_PG_CLUSTERS in claim.target.spellings & target.spellings
+                    and claim.of_database
+                ):
                     return f"may select the database {claim.owner}: list your workloads by name"
                 if not claim.of_database and claim.owner != team.name:
-                    return f"may select workloads of the application {claim.owner}, which uses this namespace too: list yours by name"
+                    has_selector = any(selected == target for selected, _ in given)
+                    remedy = (
+                        f"repeat the platform's selector for {team.name}"
+                        if has_selector
+                        else "list yours by name"
+                    )
+                    return f"may select workloads of the application {claim.owner}, which uses this namespace too: {remedy}"
         return ""
 
     def _pushed_rivals(self, team: Team, target: SpelledObject) -> Iterator[_ObjectClaim]:
@@ -296,14 +332,17 @@ class Reach:
                         owner=owner, target=SpelledObject(spellings=frozenset(), namespace=namespace, name="")
                     )
                 )
-        # The StatefulSets of other drivers need no claim: the loader and the selectors keep them from every application.
         for item in documents_of(self._parsed, DatabaseDocument):
-            for member in item.document.spec.members if item.document.spec.driver == "cloudnative-pg" else ():
-                target = SpelledObject(
-                    spellings=frozenset({_CLOUDNATIVE_PG_CLUSTERS}),
-                    namespace=member.namespace,
-                    name=member.name,
-                )
+            for member in item.document.spec.members:
+                if item.document.spec.driver == "cloudnative-pg":
+                    spellings = frozenset({_CLOUDNATIVE_PG_CLUSTERS})
+                    target = SpelledObject(spellings=spellings, namespace=member.namespace, name=member.name)
+                elif (
+                    member.stateful_set
+                ):  # Only a name can take it: selectors skip a database's StatefulSets.
+                    target = SpelledObject.of("apps", "StatefulSet", member.namespace, member.stateful_set)
+                else:
+                    continue
                 claims.append(
                     _ObjectClaim(owner=item.document.metadata.name, target=target, of_database=True)
                 )
@@ -344,6 +383,20 @@ class Reach:
                 ("clusters",),
                 f"may not include {min(beyond)}: it needs `team.fields: [placement]` in the platform's policy",
             )
+
+    def _record_owners(self, team: Team, dns: DNSDocument) -> Iterator[tuple[str, str]]:
+        """Yields the kind and name of each other owner of this record set. Only an A and an AAAA record can share a name."""
+        name = absolute_name(dns.name)
+        for item in documents_of(self._parsed, DatabaseDocument):
+            if item.document.spec.dns is not None and absolute_name(item.document.spec.dns.name) == name:
+                yield "database", item.document.metadata.name
+        merged = {other.name: other.merged for other in self._teams}
+        for item in documents_of(self._parsed, ApplicationDocument):
+            owner = item.document.metadata.name
+            for other in merged.get(owner, item).document.spec.dns if owner != team.name else ():
+                coexist = {dns.type, other.type} == {"A", "AAAA"} and not (dns.steer or other.steer)
+                if absolute_name(other.name) == name and not coexist:
+                    yield "application", owner
 
     def _routing(self, dns: DNSDocument) -> tuple[object, object, object]:
         """A switch and the names of its routing records are not tied to a DNS name, so they could be another application's."""

@@ -21,7 +21,7 @@ from failover.policy.manifests.hooks import HOOK, is_never_deployed
 from failover.policy.manifests.reading import READ_MAX, SourceObject
 from failover.policy.team_document import MANIFEST_FIELDS
 from failover.policy.teams.boundary import BoundaryCheck, field_problems
-from failover.policy.teams.overlay import Team, document_of, pushed_objects
+from failover.policy.teams.overlay import Team, document_of, pushed_objects, teams_of
 from failover.policy.teams.push import PushedObject, TeamPush, walk
 from failover.policy.withheld import body_digest
 
@@ -87,18 +87,35 @@ def revalidate_push(
     bundle: Bundle, push: TeamPush, *, load: LoadBundle, found: Iterable[Problem] = ()
 ) -> AcceptedPush:
     """Checks a push against the current `team` field, for example before a rollback. Raises PolicyError, Refused."""
-    result = load(with_push(bundle, push))
+    try:
+        result = load(with_push(bundle, push))
+    except PolicyError:
+        # Of two documents that claim one thing, the loader blames the later, which may be the owner's.
+        if collisions := _collisions(load(bundle), push):
+            raise _outside_boundary(push, {*found, *collisions}) from None
+        raise
     team = team_named(result, push.application)
-    if problems := sort_problems({*found, *BoundaryCheck(result).problems(team)}):
-        sentence = (
-            f"this push is outside what the team of {team.name} may deploy. Change the files, or ask a full administrator to "
-            "extend `team` in the platform's Application (docs/guides/teams.md)"
-        )
-        raise Refused([Refusal(code="team-boundary", sentence=sentence, evidence=_format_problems(problems))])
+    if problems := {*found, *BoundaryCheck(result).problems(team)}:
+        raise _outside_boundary(push, problems)
     assert team.assembled is not None
     if team.assembled.problems:
         raise PolicyError(sort_problems(set(team.assembled.problems)))
     return AcceptedPush(push=push, result=result, warnings=tuple(sort_problems(set(team.assembled.warnings))))
+
+
+def _collisions(before: LoadResult, push: TeamPush) -> list[Problem]:
+    """What the push's Application claims although it has another owner in the policy `before`. Raises PolicyError, Refused."""
+    (team,) = teams_of([team_named(before, push.application).platform], [push])
+    return [team.merged.marked.problem(("spec", *path), why) for path, why in before.reach.collisions(team)]
+
+
+def _outside_boundary(push: TeamPush, problems: Iterable[Problem]) -> Refused:
+    sentence = (
+        f"this push is outside what the team of {push.application} may deploy. Change the files, or ask a full "
+        "administrator to extend `team` in the platform's Application (docs/guides/teams.md)"
+    )
+    evidence = _format_problems(sort_problems(problems))
+    return Refused([Refusal(code="team-boundary", sentence=sentence, evidence=evidence)])
 
 
 def _format_problems(problems: list[Problem]) -> tuple[str, ...]:
