@@ -1,14 +1,19 @@
 """The entry points of `failover` and `kubectl failover`: runs one command, and maps its result or error to an exit code."""
 
 import atexit
+import errno
 import gc
 import os
 import sys
+from pathlib import Path
 
 from failover.cli import advice, exit_codes, fast_status, render
 from failover.cli.directories import CONTEXT_VARIABLE
 from failover.cli.exit_codes import Stop
 from failover.cli.memory_tuning import collect_garbage_rarely
+
+FILE_REFUSALS = (errno.EACCES, errno.EPERM, errno.EROFS, errno.ENOSPC, errno.EDQUOT, errno.ENOTDIR)
+"""File errors that the user can repair. Any other is a defect, and keeps its stack trace."""
 
 
 def main() -> None:
@@ -92,6 +97,12 @@ def _report_known_error(error: Exception) -> int | None:
     if isinstance(error, DecodeError):
         render.print_message(
             f"the journal was written by another version of failover ({error}): run that version"
+        )
+        return exit_codes.ERROR
+    if isinstance(error, OSError) and error.filename and error.errno in FILE_REFUSALS:
+        folder = Path(os.fsdecode(error.filename)).absolute().parent
+        render.print_message(
+            f"cannot access {error.filename}: {error.strerror}. Check that you can read and write in {folder}."
         )
         return exit_codes.ERROR
     if isinstance(error, errors.FailoverError | NoStore):

@@ -60,6 +60,7 @@ from failover.cli.install.waiting import until
 from failover.cli.membership.context_names import join_command
 from failover.cli.membership.field_edits import write_texts
 from failover.cli.membership.files import write_private
+from failover.cli.membership.install_command import absolute_paths
 from failover.cli.policy_source import fetch_policy
 from failover.cli.pushing import active_and_local_policy, preview_changes
 from failover.cli.run_plan import confirm
@@ -459,10 +460,11 @@ class Installer:
         )
         known = read_record(self._place.state, self._fleet)
         sites = list(dict.fromkeys((*sites, *(known.contexts if known else ()))))
+        kubeconfig = ":".join(absolute_paths(self._wanted.kubeconfig))
         write_record(
             self._place.state,
             self._fleet,
-            Record(controllers, sites, self._common_image(), has_store, self._own_images()),
+            Record(controllers, sites, self._common_image(), has_store, self._own_images(), kubeconfig),
         )
 
     def _seed(self) -> Iterator[str]:

@@ -16,7 +16,7 @@ class Record(msgspec.Struct):
 
     `controllers`: the contexts that run a controller. `contexts`: all contexts that may have a Helm release. `has_store`: the
     state store exists, because a controller has been the leader. `own_images`: the image of each cluster that does not use
-    `image`.
+    `image`. `kubeconfig`: the files that had these contexts; "" if unknown.
     """
 
     controllers: list[str]
@@ -24,10 +24,7 @@ class Record(msgspec.Struct):
     image: str
     has_store: bool
     own_images: dict[str, str] = {}
-
-    @property
-    def command(self) -> str:
-        return shlex.join(("failover", "install", *self.controllers))
+    kubeconfig: str = ""
 
 
 def uninstall_command(context: str) -> str:

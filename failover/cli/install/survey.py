@@ -23,8 +23,9 @@ from failover.cli.install.site import CORE, Data, Site, wait
 from failover.cli.install.storage import storage_obstacles
 from failover.cli.membership.context_names import cluster_name_of, join_command
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes
+from failover.cli.membership.install_command import missing_contexts
 from failover.kube.permissions.access import GrantedPermissions, describe_permissions
-from failover.model.errors import TargetError
+from failover.model.errors import LocalFault, TargetError
 from failover.model.policy import Policy
 from failover.model.reasons import if_rebuilt
 from failover.rendering.releases import NAMESPACE
@@ -82,7 +83,7 @@ def survey(layout: Layout, place: Place, policy: Policy, wanted: InstallOptions)
         except TargetError as error:
             raise Stop(
                 exit_codes.ERROR,
-                f"cannot access context {context}, and nothing was changed: {error}\n  {_remedy(place, policy, context)}",
+                f"cannot access context {context}, and nothing was changed: {error}\n  {_remedy(place, policy, wanted, context)}",
             ) from None
     _find_installed_controllers(layout, place, policy, wanted)
     if wanted.restore:
@@ -91,8 +92,17 @@ def survey(layout: Layout, place: Place, policy: Policy, wanted: InstallOptions)
     _choose_vantages(layout, place, policy, wanted)
 
 
-def _remedy(place: Place, policy: Policy, context: str) -> str:
+def _remedy(place: Place, policy: Policy, wanted: InstallOptions, context: str) -> str:
     """Return advice for an unreachable context. Asks the remaining controllers whether there is an outage."""
+    try:
+        missing = missing_contexts(wanted.kubeconfig, wanted.contexts)
+    except LocalFault:
+        missing = [context]
+    if context in missing:  # nothing was asked of the cluster, so nothing suggests that it is lost
+        return (
+            f"Pass `--kubeconfig` a file that has every context of the command ({', '.join(wanted.contexts)}), "
+            "or several files separated by `:`."
+        )
     names = (str(one.name) for one in policy.fleet.clusters)
     cluster, status = next((one for one in names if context_of(place, one) == context), ""), None
     with suppress(Stop):
@@ -266,11 +276,12 @@ def _choose_vantages(layout: Layout, place: Place, policy: Policy, wanted: Insta
         if entry.region in covered or entry.name in (wanted.replace, *layout.lost):
             continue
         covered.add(entry.region)
+        context = context_of(place, entry.name)
         try:
-            (
-                named.get(entry.name)
-                or _add_site(layout, place, policy, wanted, context_of(place, entry.name))
-            ).vantage = True
+            # Clusters that joined from separate files may share a context's name, as kubeadm's do.
+            if entry.name not in named and any(site.context == context for site in layout.sites):
+                raise LocalFault(f"in this kubeconfig, its context {context} leads to another cluster")
+            (named.get(entry.name) or _add_site(layout, place, policy, wanted, context)).vantage = True
         except TargetError as error:
             layout.skipped.append(
                 f"Skipped installing the vantage of region {entry.region}: cannot access cluster {entry.name} ({error})."

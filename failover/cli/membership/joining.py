@@ -6,7 +6,6 @@ answer probes. A witness is a cluster that runs a controller but no applications
 
 import asyncio
 import re
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, replace
@@ -30,6 +29,7 @@ from failover.cli.membership.files import (
 )
 from failover.cli.membership.fleet_state import FleetState, read_fleet_state
 from failover.cli.membership.holds import choose_holds, start_holds
+from failover.cli.membership.install_command import install_suggestion
 from failover.cli.membership.permissions import JoiningCluster, JoinOptions, grant_permissions, provide_token
 from failover.cli.membership.probe import connection_probe, is_generated_probe, request_probe, run_probe
 from failover.cli.membership.witnesses import witnesses_set
@@ -88,7 +88,7 @@ def join(place: Place, contexts: list[str], wanted: JoinOptions) -> None:
         name = wanted.name or cluster_name_of(context)
         known[name] = join_one(place, context, replace(wanted, name=name), fleet, known)
     if record is not None and not wanted.quiet:
-        render.paragraph(install_advice(fleet.store, record, contexts))
+        render.paragraph(install_advice(fleet.store, record, contexts, wanted.kubeconfig))
     elif fleet.store.remote is not None and not wanted.quiet:
         render.paragraph(
             "Permissions take effect immediately. To send a new cluster, endpoint or kubeconfig to the "
@@ -485,20 +485,21 @@ def _endpoint_application(result: LoadResult, endpoint: str) -> str:
     )
 
 
-def install_advice(store: Place, record: Record, joined: Sequence[str]) -> str:
+def install_advice(store: Place, record: Record, joined: Sequence[str], kubeconfig: str) -> str:
     """Explain which `failover install` command sends the new clusters to the controllers.
 
-    `store`: where to reach the installed controllers. `joined`: the contexts that just joined.
+    `store`: where to reach the installed controllers. `joined`: the contexts that just joined, from `kubeconfig`.
     """
+    command = install_suggestion(record.controllers, joined_with=kubeconfig, installed_with=record.kubeconfig)
     sentence = (
         "Permissions take effect immediately. To send a new cluster, endpoint or "
-        f"kubeconfig to the controllers, run `{record.command}`."
+        f"kubeconfig to the controllers, run {command}."
     )
     with suppress(Stop):
         for name in _unreadable_clusters(read_status(store)) if store.remote is not None else ():
             context = read_join_notes(kubeconfig_folder(store) / f"{name}.yaml").get("context", name)
             if context in record.controllers and context not in joined:
-                return f"{sentence} {_replacement_advice(name, context, record, joined)}"
+                return f"{sentence} {_replacement_advice(name, context, record, joined, kubeconfig)}"
     return sentence
 
 
@@ -508,11 +509,15 @@ def _unreadable_clusters(status: Status) -> list[str]:
     ]
 
 
-def _replacement_advice(name: str, context: str, record: Record, joined: Sequence[str]) -> str:
+def _replacement_advice(
+    name: str, context: str, record: Record, joined: Sequence[str], kubeconfig: str
+) -> str:
     left = [one for one in record.controllers if one != context]
     new = next((one for one in joined if one not in left), "CONTEXT")
-    command = shlex.join(("failover", "install", *left, new, "--replace", name))
+    command = install_suggestion(
+        [*left, new], "--replace", name, joined_with=kubeconfig, installed_with=record.kubeconfig, new=new
+    )
     return (
         f"`failover install` is refused while cluster {name} is unreachable. If {name} "
-        f"is lost for good, replace its controller: `{command}`."
+        f"is lost for good, replace its controller: {command}."
     )

@@ -5,7 +5,6 @@ The journal stays as it is, so an evacuated cluster still awaits its failback.
 """
 
 import asyncio
-import shlex
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -26,6 +25,7 @@ from failover.cli.membership.endpoint import resolve_endpoint
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes
 from failover.cli.membership.fleet_state import FleetState, read_fleet_state
 from failover.cli.membership.handover import push_cluster_fields, send_kubeconfig
+from failover.cli.membership.install_command import install_suggestion
 from failover.cli.membership.joining import join_one
 from failover.cli.membership.permissions import JoinOptions
 from failover.cli.run_plan import plan_only
@@ -83,7 +83,7 @@ def take_back(place: Place, contexts: Sequence[str], wanted: JoinOptions) -> Non
             _accept(fleet.store, name, uid)
     except KeyboardInterrupt:
         raise Stop(exit_codes.INTERRUPTED, f"\ninterrupted. {AGAIN}") from None
-    for sentence in _next_steps(fleet, active, name, has_clients=has_clients):
+    for sentence in _next_steps(fleet, active, name, wanted.kubeconfig, has_clients=has_clients):
         render.paragraph(sentence)
     if missed:
         raise Stop(
@@ -213,12 +213,20 @@ def _accept(store: Place, name: str, uid: str) -> None:
         time.sleep(ASK_EVERY_S)
 
 
-def _next_steps(fleet: FleetState, policy: Policy, name: str, *, has_clients: bool) -> Iterator[str]:
+def _next_steps(
+    fleet: FleetState, policy: Policy, name: str, kubeconfig: str, *, has_clients: bool
+) -> Iterator[str]:
     store, controllers = fleet.store, controller_clusters(policy)
     if store.remote is not None and controllers:
-        words = ["failover", "install", *(context_of(store, one) for one in controllers)]
-        words += ["--replace", name] if name in controllers and len(controllers) > 1 else []
-        yield f"If failover's own pods are missing in {name}, `{shlex.join(words)}` brings them back."
+        record = read_record(store.state, policy.fleet.name)
+        command = install_suggestion(
+            [context_of(store, one) for one in controllers],
+            *(["--replace", name] if name in controllers and len(controllers) > 1 else []),
+            joined_with=kubeconfig,
+            installed_with=record.kubeconfig if record else "",
+            new=context_of(store, name) if name in controllers else "",
+        )
+        yield f"If failover's own pods are missing in {name}, bring them back with {command}."
     moves = read_status(store).get("moves", ()) if fleet.was_read else ()
     if has_clients:
         yield f"DNS may still send clients to {name}: `failover status` shows whether they are served."
