@@ -51,9 +51,16 @@ class CauseAdvice(NamedTuple):
     runbook: str
 
 
+class ScaledToZero(NamedTuple):
+    fact: str
+    advice: CauseAdvice
+
+
 def summary_of(status: Status, facts: CauseFacts) -> str:
     """One line, such as `shop fails in every cluster: HTTP 500 for /`."""
     clauses = [_failure_summary(status, facts) or _brief(facts.lead)]
+    if scaled_down := _scaled_to_zero(facts):
+        clauses.append(scaled_down.fact)
     if facts.lead.kind.part is CausePart.API_SERVER:
         paging = (one for one in facts.symptoms if one.severity is Severity.PAGE)
         clauses[:0] = [_brief(one) for one in paging if one.kind.part in REQUESTS_FAIL][:1]
@@ -84,6 +91,18 @@ def summary_of(status: Status, facts: CauseFacts) -> str:
         ]
     clauses += [one.summary for one in _stranded_cron_jobs(facts)]
     return one_line("; ".join(clauses), SUMMARY_MAX)
+
+
+def _scaled_to_zero(facts: CauseFacts) -> ScaledToZero | None:
+    """The lack of any replica, if it explains why an application's requests fail."""
+    if not facts.key.startswith("application/") or facts.lead.kind.part not in REQUESTS_FAIL:
+        return None
+    for symptom in facts.symptoms:
+        if symptom.code == "no-replicas":
+            # The planner's sentence is `SUMMARY; FACT. REMEDY.`
+            fact, _, remedy = symptom.sentence.partition("; ")[2].partition(". ")
+            return ScaledToZero(fact, CauseAdvice(remedy, _command(symptom), symptom.runbook))
+    return None
 
 
 def _stranded_cron_jobs(facts: CauseFacts) -> list[Condition]:
@@ -179,6 +198,8 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
     if reverted := _reverted(status, facts):
         commands = (*sync_after_revert(status, reverted), _command(request or lead) or _explain(facts))
         return CauseAdvice(STOP_REVERTS, commands[0], "not-enough-room")
+    if scaled_down := _scaled_to_zero(facts):
+        return scaled_down.advice
     if facts.overloaded and (cordons := blocking_cordons(status, _refusals(status, facts.overloaded))):
         doing = f"The cordon of {cordons[0]} keeps replacement replicas from starting there."
         return CauseAdvice(doing, f"failover uncordon {cordons[0]}", "not-enough-room")

@@ -15,6 +15,7 @@ from failover.model.policy import DataProbe, Mode, PlacementRule, Workload, Work
 from failover.status.condition import Condition
 from failover.status.conditions import conditions_of
 from tests.controller.test_intended_state import ended, start, told
+from tests.controller.test_status_document import shown
 from tests.paging.stories import INCIDENT, PAGER, a_told_fleet
 from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import NGINX, SITE, SiteFleet, site
@@ -77,6 +78,23 @@ def test_a_name_without_any_replica_pages_once_until_replicas_are_back(autoscale
         scale_everywhere(fleet, WEB, 6)
         await fleet.until(lambda: not fleet.receivers.open, seconds=120)
         assert (fleet.receivers.pages(PAGER.name), told(fleet)) == (["no-replicas/shop"], ("OK", {}))
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_the_first_screen_says_that_an_application_whose_probe_fails_was_scaled_to_zero() -> None:
+    async def story() -> None:
+        shop = replace(SHOP, mode=Mode.RECOMMEND, data_probe=DataProbe(server_name="shop.example.test"))
+        fleet = await a_told_fleet(applications=(shop,))
+        await fleet.clock.sleep(30)
+        scale_everywhere(fleet, WEB, 0)
+        fleet.paths.applications = {("shop", name): Outcome.WRONG_ANSWER for name in CLUSTERS}
+        await fleet.clock.sleep(80)
+        screen = shown(fleet.controller, wide=False)
+        assert "fails in every cluster: wrong-answer; deployment/shop/web has 0 replicas in north-1" in screen
+        assert "Scale the workload up." in screen
+        assert "last release" not in screen
         await fleet.stop()
 
     run_virtual(story())
