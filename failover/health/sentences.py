@@ -99,6 +99,8 @@ def _describe_split_vote(subject: Subject, data: SignalView, *, lossy: bool) -> 
 def _describe_unknown(subject: Subject, data: SignalView) -> str:
     votes = [item.vote for item in data.votes]
     ups, downs = votes.count(Vote.UP), votes.count(Vote.DOWN)
+    if not downs and any(vote.awaits_certificate for vote in data.votes):
+        return f"{subject} is not verified yet: the new DNS name awaits its certificate, which starts no evacuation"
     why = [item.reason for item in data.votes if item.reason and item.vote is Vote.UNKNOWN]
     reasons = ", ".join([f"{why.count(reason)}x {reason}" for reason in sorted(set(why))])
     return (

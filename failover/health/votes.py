@@ -64,7 +64,7 @@ def vote_of(
 ) -> VoteView:
     """The vote of one vantage, with the observation behind it. An unknown vote says why."""
     reason = SAME_REGION_REASON if not seat.outside and signal is Signal.DATA_PLANE else seat.abstains
-    blocked = 0
+    blocked, awaits_certificate = 0, False
     if (
         not reason
         and series is not None
@@ -75,6 +75,8 @@ def vote_of(
     ):
         if blocked := series.blocked:
             reason = f"the endpoint turns the probes away with HTTP {blocked}"
+        elif awaits_certificate := series.uncounted.awaits_certificate:
+            reason = "the new DNS name awaits its certificate"
         elif series.uncounted.no_such_name:
             reason = f"{series.uncounted.detail}, or only in a private DNS"
         elif series.uncounted.status:
@@ -87,7 +89,12 @@ def vote_of(
                 else "all probes so far failed on the vantage's own side"
             )
         return VoteView(
-            vantage=seat.vantage, vote=Vote.UNKNOWN, reason=reason, blocked=blocked, hidden=seat.hidden
+            vantage=seat.vantage,
+            vote=Vote.UNKNOWN,
+            reason=reason,
+            blocked=blocked,
+            hidden=seat.hidden,
+            awaits_certificate=awaits_certificate,
         )
     vote = Vote.UNKNOWN if reason else series.vote(now_mono, timing)
     if undecided := not reason and vote is Vote.UNKNOWN:
@@ -103,6 +110,7 @@ def vote_of(
         reason=reason,
         blocked=blocked,
         hidden=seat.hidden,
+        awaits_certificate=awaits_certificate,
         rising=undecided and not series.failures and series.fresh(now_mono, timing),
     )
 

@@ -272,6 +272,8 @@ class Observation:
     lacks_secret: bool = later(False)
     kept: KeptCount | None = later(None)
     """Set for a request on a drill's keep-alive connection. `subject` then names the drilled cluster, wherever the request went."""
+    awaits_certificate: bool = later(False)
+    """Set by the controller: the result is no evidence, because a new DNS name has no certificate yet."""
 
     @property
     def id(self) -> str:

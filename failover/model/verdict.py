@@ -89,6 +89,8 @@ class VoteView:
     """It has no vote because it has no access to the API server."""
     rising: bool = later(False)
     """Its probes pass, but too few yet for a vote."""
+    awaits_certificate: bool = later(False)
+    """It has no vote because a new DNS name has no certificate yet."""
 
 
 @value_type

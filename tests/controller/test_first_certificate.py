@@ -1,5 +1,6 @@
 """A deploy publishes a new DNS name whose certificate is issued only once the name exists, and nothing else that fails."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -12,6 +13,7 @@ from failover.model.observation import Outcome
 from failover.model.plan import RunKind
 from failover.model.policy import DataProbe, Mode, TrafficOrder, Writers
 from failover.model.records import RecordSet, RecordType
+from tests.controller.test_status_document import shown
 from tests.paging.stories import a_told_fleet
 from tests.support.database_fleet import CLUSTERS
 from tests.support.fake_fleet import FakeFleet
@@ -175,5 +177,34 @@ def test_an_existing_name_gets_no_cluster_without_its_certificate_until_a_person
         run = await first.end_of(started)
         assert (run.state, first.addresses(NEW), first.addresses(OLD)) == (RunState.DONE, 3, 3)
         await first.fleet.stop()
+
+    run_virtual(story())
+
+
+def test_status_names_the_awaited_certificate_and_a_failback_leaves_that_application_out() -> None:
+    async def story() -> None:
+        first = await FirstDeploy.prepare()
+        fleet = first.fleet
+        applications = (*fleet.policy.applications, *policy().applications)
+        fleet.policy = replace(fleet.policy, generation="2" * 16, applications=applications)
+        await fleet.controller.in_force.use_policy(fleet.policy)
+        fleet.update_vantages()
+        await first.user.write()
+        await fleet.clock.sleep(30)
+        await first.end_of(await first.start())
+        await fleet.clock.sleep(30)
+        for wide in (False, True):
+            screen = shown(fleet.controller, wide=wide)
+            assert "awaits its certificate" in screen
+            assert not re.search("too few vantages|own side", screen)
+
+        fleet.kill_cluster("north-1")
+        await fleet.clock.sleep(90)
+        fleet.revive_cluster("north-1")
+        await fleet.clock.sleep(120)
+        assert "only the unaffected applications can fail back" in shown(fleet.controller, wide=False)
+        await first.end_of(await first.start(kind="failback", domain="region/north", applications=[]))
+        assert (first.addresses(NEW), first.addresses("shop.example.test")) == (2, 3)
+        await fleet.stop()
 
     run_virtual(story())

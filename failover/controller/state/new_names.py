@@ -13,6 +13,7 @@ from failover.model.dns_names import absolute_name
 from failover.model.observation import Observation
 from failover.model.policy import Application
 from failover.model.records import RecordType
+from failover.model.values import replace
 
 ISSUANCE = timedelta(minutes=10)
 """How long after its deploy a name may lack its certificate. An issuer's resolver may have cached that the name is missing."""
@@ -72,4 +73,6 @@ def excuse_new_name(context: Context, observation: Observation) -> Observation:
         return observation
     probe = None if observation.name else context.probe_of(observation.subject)
     host = probe.server_name if probe else observation.name
-    return excused(observation) if host and is_among(host, names) else observation
+    if not host or not is_among(host, names):
+        return observation
+    return replace(excused(observation), awaits_certificate=True)
