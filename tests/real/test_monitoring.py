@@ -38,7 +38,11 @@ def standins() -> Iterator[StandIns]:
 @pytest.fixture
 def alertmanager(alertmanager_tier: None, standins: StandIns, tmp_path: Path) -> Iterator[str]:
     """The URL of an Alertmanager that pages the stand-in of PagerDuty."""
-    pagerduty = {"routing_key": ROUTING_KEY, "url": f"{standins.url}/v2/enqueue"}
+    (receiver,) = from_the_manual("receivers")["receivers"]
+    pagerduty = receiver["pagerduty_configs"][0] | {
+        "routing_key": ROUTING_KEY,
+        "url": f"{standins.url}/v2/enqueue",
+    }
     with running_alertmanager(tmp_path / "alertmanager", pagerduty_configs=[pagerduty]) as url:
         yield url
 
@@ -70,6 +74,7 @@ def test_each_page_of_the_notifier_notifies_and_ends_alone(alertmanager: str, st
             processes=[],
         )
     assert standins.incidents == {standins.pages[0]}
+    assert standins.at("/v2/enqueue")[0].body["payload"]["summary"] == outage.title
 
 
 @contextmanager
