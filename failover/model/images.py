@@ -86,8 +86,8 @@ def is_registry_in(registry: str, region: str) -> bool:
 
 
 def invalid_image_warnings(body: str) -> Iterator[str]:
-    """Names the containers in an object's canonical JSON that can never start. An image is not quoted: it may hold a password."""
-    if '"containers":[' not in body:
+    """Names the containers in an object's JSON that can never start. An image is not quoted: it may hold a password."""
+    if '"containers"' not in body:
         return
     # A Pod has its containers in `spec`, a workload or Job in its template, and a CronJob in its Job's template.
     spec = json.loads(body).get("spec")

@@ -12,14 +12,13 @@ from failover.model.checks import host_of
 from failover.model.dns_names import absolute_name
 from failover.model.observation import Observation
 from failover.model.policy import Application
-from failover.model.records import RecordType
+from failover.model.records import WIRE_TYPES, RecordType
 from failover.model.values import replace
 
 ISSUANCE = timedelta(minutes=10)
 """How long after its deploy a name may lack its certificate. An issuer's resolver may have cached that the name is missing."""
 OVERDUE_MAX = timedelta(days=1)
 """An older name that has never shown a valid certificate is taken to be meant that way, unless a `probe` says otherwise."""
-ADDRESS_TYPES = (RecordType.A, RecordType.AAAA, RecordType.CNAME)
 
 
 def never_published(context: Context, application: Application) -> set[str]:
@@ -27,7 +26,8 @@ def never_published(context: Context, application: Application) -> set[str]:
     missing, existing = set[str](), set[str]()
     for entry in application.dns:
         name, zone = absolute_name(entry.name), context.observed.zones.get(entry.zone)
-        exists = zone is None or any(zone.find(name, kind) for kind in ADDRESS_TYPES)
+        is_steered = entry.record_type is RecordType.STEERED  # its owner publishes it, and no deploy does
+        exists = is_steered or zone is None or any(zone.find(name, kind) for kind in WIRE_TYPES)
         (existing if exists else missing).add(name)
     missing -= existing
     return missing and missing - {record_set.key[0] for record_set in context.history.written}
