@@ -104,6 +104,9 @@ RUN_IN_ANOTHER_FORM = {
     "It takes seconds. The same page has the command with names, and that line is typed.": (
         "failover join CONTEXT --endpoint service/NAMESPACE/NAME",
     ),
+    "It needs kubeconfig files with equal names. tests/federation/test_members.py types it.": (
+        "failover join CONTEXT --kubeconfig FILE --name NAME",
+    ),
     "It needs real nodes and a quiet machine for most of an hour. docs/benchmarks.md has its results.": (
         ".venv/bin/python -m tests.benchmarks peers",
         ".venv/bin/python -m tests.benchmarks peers --faults leader-killed collapsing --runs 1",

@@ -15,7 +15,6 @@ from typing import Any
 import yaml
 
 from failover.cli import exit_codes
-from failover.cli.advice import with_target
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes, write_atomically, write_private
@@ -314,11 +313,12 @@ def _needs_an_administrator(
     )
     file = Path(f"failover-rights-{name}.yaml")
     write_atomically(file, text)
+    # It names no kubeconfig: the user's is the one that lacks the permission.
     apply = f"kubectl --context {shlex.quote(context)} apply --server-side --force-conflicts -f {file}"
     return Stop(
         exit_codes.ERROR,
         f"{context} does not let you grant permissions: {error}\n"
         f"{ask}  An administrator of the cluster can grant them by applying this file:\n"
-        f"    {with_target(apply)}\n"
+        f"    {apply}\n"
         "  Then type the same command again.",
     )
