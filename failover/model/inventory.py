@@ -41,7 +41,7 @@ __all__ = [
 
 
 class Activation(StrEnum):
-    """What keeps a workload running whose ScaledObject has `idleReplicaCount`, which overrules the minimum."""
+    """Whether KEDA's activation is forced. Only that keeps a workload with `idleReplicaCount` running without load."""
 
     NEEDLESS = "needless"
     """The autoscaler has no such setting, or its owner has forced the activation."""

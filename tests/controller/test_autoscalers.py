@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from failover.controller.diagnostics.live_check import workload_warnings
 from failover.kube.apply.bodies import with_preserved_values
 from failover.kube.workloads.scaled_objects import PAUSED_REPLICAS, is_paused_by_failover, paused
 from failover.lab.virtual import run_virtual
@@ -179,5 +180,28 @@ def test_zero_replicas_do_not_stop_a_workload_that_keda_scales_from_zero(tmp_pat
             await web.fleet.clock.sleep(15)
             assert (await web.plan())["empty"]
             assert not web.controller.status()["applications"][0]["stopped"]
+
+    run_virtual(story())
+
+
+def test_the_live_check_warns_of_a_scaled_object_that_a_person_has_paused(tmp_path: Path) -> None:
+    async def story() -> None:
+        async with served(tmp_path, workload("web") + scaled_object()) as web:
+            await web.run()
+            context = web.controller.context
+
+            def warned_clusters() -> list[str]:
+                return [
+                    warning.target
+                    for inventory in context.observed.inventories.values()
+                    for warning in workload_warnings(context.policy, inventory, serves_holds=None)
+                    if "may not take over clients" in warning.sentence
+                ]
+
+            assert warned_clusters() == []
+            web.clusters["south-1"].patch(
+                "scaledobjects", "web", {"metadata": {"annotations": {PAUSED_REPLICAS: "1"}}}
+            )
+            await web.fleet.until(lambda: warned_clusters() == ["south-1"], seconds=60, step=1)
 
     run_virtual(story())

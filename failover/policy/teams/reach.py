@@ -350,7 +350,7 @@ class Reach:
 
     @cached_property
     def _pushed_claims(self) -> dict[str, list[_ObjectClaim]]:
-        """What teams have deployed or named. A claim that the platform's documents rule out counts against nobody."""
+        """The objects that teams have deployed or named, by namespace, except those that the platform forbids them."""
         claims: list[_ObjectClaim] = []
         for team in self._teams:
             entries = team.merged.document.spec.workloads if "workloads" in team.own_fields else ()

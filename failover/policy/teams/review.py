@@ -104,7 +104,7 @@ def revalidate_push(
 
 
 def _collisions(before: LoadResult, push: TeamPush) -> list[Problem]:
-    """What the push's Application claims although it has another owner in the policy `before`. Raises PolicyError, Refused."""
+    """The push's DNS names, selectors and workloads that have another owner in `before`. Raises PolicyError, Refused."""
     (team,) = teams_of([team_named(before, push.application).platform], [push])
     return [team.merged.marked.problem(("spec", *path), why) for path, why in before.reach.collisions(team)]
 
