@@ -33,7 +33,7 @@ from failover.model.replicas import ReleasedWorkload, ReplicaMode
 from failover.model.resources import Resources
 from failover.model.schedule import Schedule, Window
 from failover.model.timing import Timing
-from failover.model.traffic import Prometheus, RequestQueries
+from failover.model.traffic import Prometheus, RequestQueries, StatedLoad
 from failover.model.user import User
 from failover.model.values import value_type
 from failover.model.workload_kinds import DEFAULT_KINDS, ROLLOUT, WorkloadKind
@@ -433,6 +433,7 @@ class Application:
     checked: bool = later(True)
     """Whether vantages check that its clients are served."""
     metrics: RequestQueries | None = later(None)
+    load: StatedLoad = later(StatedLoad())
     ignored_workloads: tuple[str, ...] = later(())
     """Patterns for the names of workloads in its namespaces that are unprotected on purpose."""
     team_may_adopt: bool = later(True)

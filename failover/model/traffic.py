@@ -32,6 +32,19 @@ class RequestQueries:
 
 
 @value_type
+class StatedLoad:
+    """What the policy says about an application's replicas.
+
+    `utilisation`: the part of its capacity, from 0 to 1, that a replica usually uses. `requests_per_replica`: the most
+    requests per second that one carries. `collapses`: overloaded replicas fail every request, and not only the excess.
+    """
+
+    utilisation: float | None = None
+    requests_per_replica: float | None = None
+    collapses: bool = False
+
+
+@value_type
 class ResultSeries:
     """One series of a result. `cluster` is the value of the source's cluster label, or ""."""
 

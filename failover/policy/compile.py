@@ -72,6 +72,7 @@ from failover.policy.drill_document import compile_drill
 from failover.policy.fleet_document import FleetSpec
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.generation import generation_of
+from failover.policy.load_document import compile_load
 from failover.policy.marked import MarkedDocument
 from failover.policy.metrics_document import compile_metrics, compile_prometheus
 from failover.policy.placing import (
@@ -397,6 +398,7 @@ def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[Workloa
         data_probe=_probe(item, spec.probe) if spec.probe is not None else None,
         checked=spec.check,
         metrics=compile_metrics(spec.metrics) if spec.metrics is not None else None,
+        load=compile_load(spec.load),
         failback_steps=tuple(spec.failback_steps),
         tier=spec.tier,
         rto_s=spec.rto,

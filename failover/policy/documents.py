@@ -21,6 +21,7 @@ from failover.policy.fields import (
 )
 from failover.policy.fleet_document import Amounts, ClusterSpec, EndpointDocument, FleetSpec, Labels
 from failover.policy.guards_document import GuardsSpec
+from failover.policy.load_document import LoadDocument
 from failover.policy.metrics_document import MetricsDocument
 from failover.policy.notifier_document import NotifierSpec
 from failover.policy.probe_document import Probe
@@ -373,6 +374,11 @@ class ApplicationSpec(Document):
         description="Whether vantages check that the application serves clients, at each cluster and through DNS "
         "(docs/guides/checks.md). With `false`, the application is shown as `unverified`, and failing requests "
         "do not page you. This setting does not disable the application's `probe`.",
+    )
+    load: LoadDocument | None = Field(
+        None,
+        description="What the replicas carry. Without it, an autoscaler's measured CPU counts, or else a replica is "
+        "assumed to carry 1.5 times its usual load.",
     )
     metrics: MetricsDocument | None = Field(
         None,

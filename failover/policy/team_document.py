@@ -26,6 +26,7 @@ GrantedField = Literal[
     "databases",
     "dns",
     "floor",
+    "load",
     "mode",
     "movesOnAfter",
     "onShortage",

@@ -52,7 +52,7 @@ def check_applications(items: Sequence[Parsed], known: KnownNames) -> Iterator[P
 
 
 def _check_spec(item: Parsed) -> Iterator[Problem]:
-    """Checks that the application has something to protect, and that `onShortage`, `rto` and `failbackSteps` are usable."""
+    """Checks that the application has something to protect, and that its fields fit together."""
     spec = item.document.spec
     if not spec.workloads and not spec.dns and not spec.has_manifests:
         sentence = "has neither manifests nor workloads nor dns: there is nothing to protect"
@@ -71,6 +71,12 @@ def _check_spec(item: Parsed) -> Iterator[Problem]:
             "application has no DNS name: add `dns`, or remove `rto`"
         )
         yield item.marked.problem(("spec", "rto"), sentence)
+    if spec.load is not None and spec.load.utilisation is not None and spec.load.utilisation < 1:
+        sentence = f"is a percentage: for {spec.load.utilisation:.0%}, write {100 * spec.load.utilisation:g}"
+        yield item.marked.problem(("spec", "load", "utilisation"), sentence)
+    if spec.load is not None and spec.load.requests_per_replica and spec.metrics is None:
+        sentence = "needs the present request rate: add `metrics`, or state `utilisation` instead"
+        yield item.marked.problem(("spec", "load", "requestsPerReplica"), sentence)
     steps = spec.failback_steps
     if not steps or steps[-1] != 100 or sorted(set(steps)) != steps:
         yield item.marked.problem(("spec", "failbackSteps"), "must increase and end with 100")
