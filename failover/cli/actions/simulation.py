@@ -6,7 +6,8 @@ violation that a simulation has detected.
 """
 
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -28,8 +29,18 @@ SEEDS_MAX = 1_000_000
 COMPATIBLE_OPTIONS = {
     "scenario": {"log"},
     "story": {"log", "shrink", "save"},
-    "seed": {"faults", "log", "shrink", "save", "hours"},
-    "seeds": {"faults", "processes", "marks", "hours", "digests", "unfixed", "strict"},
+    "seed": {"faults", "fault_count", "log", "shrink", "save", "hours"},
+    "seeds": {
+        "faults",
+        "fault_count",
+        "full_fleets",
+        "processes",
+        "marks",
+        "hours",
+        "digests",
+        "unfixed",
+        "strict",
+    },
 }
 """The options allowed with each option that selects what to simulate. The default is `--seeds`."""
 
@@ -38,7 +49,9 @@ def check_compatible_options(**asked: Any) -> None:
     """Reject options that would otherwise be silently ignored. Raises Stop (64)."""
     given = [name for name, value in asked.items() if value or (name == "seed" and value is not None)]
     played = next((name for name in COMPATIBLE_OPTIONS if name in given), "seeds")
-    strange = [f"--{name}" for name in given if name not in {played, *COMPATIBLE_OPTIONS[played]}]
+    strange = [
+        f"--{name.replace('_', '-')}" for name in given if name not in {played, *COMPATIBLE_OPTIONS[played]}
+    ]
     if strange:
         raise Stop(exit_codes.USAGE, f"{', '.join(strange)} cannot be used with --{played}")
 
@@ -58,15 +71,18 @@ def simulate(
     unfixed: Path | None,
     output: render.Format,
     strict: bool = False,
+    fault_count: int | None = None,
+    full_fleets: int | None = None,
 ) -> int:
     """Simulate one `seed` or the range `seeds`, each for `hours` (0: a few minutes), and print the result.
 
     Returns exit code 1 for a finding that is not in `unfixed`, the file of known failures. With `marks`, it also returns 1 if a
     situation that should be tested occurred too rarely. `digests`: a file that receives a hash of each seed's log.
     With `strict`, it also returns 1 if a listed finding is gone, or a listed seed is intolerable.
+    `fault_count` thins each seed's faults, and `full_fleets` picks that many seeds of the range whose fleet sheds.
     """
     from failover.lab.simulation.faults import FAULTS
-    from failover.lab.simulation.sweep import sweep
+    from failover.lab.simulation.sweep import play_seed, sweep
 
     for name in faults:
         if name not in FAULTS:
@@ -75,9 +91,13 @@ def simulate(
         raise Stop(exit_codes.USAGE, "--shrink and --save work only for short simulations; omit --hours")
     if strict and unfixed is None:
         raise Stop(exit_codes.USAGE, "--strict checks the list of --unfixed; pass that too")
+    if fault_count and (faults or hours or unfixed):
+        raise Stop(exit_codes.USAGE, "--fault-count cannot be used with --faults, --hours or --unfixed")
+    least_s = _min_duration_s(hours)
     if seed is not None:
-        return _play_seed(seed, faults, log=log, shrink=shrink, save=save, hours=hours, output=output)
-    wanted, known, told = _parse_seed_range(seeds), _read_unfixed(unfixed), 0
+        result = play_seed(seed, faults, fault_count, least_s, tell=True)
+        return show_seed(_shrink_and_save(result, shrink=shrink, save=save), log=log, output=output)
+    wanted, known, told = _pick_seeds(seeds, full_fleets), _read_unfixed(unfixed), 0
 
     def progress(so_far: "Sweep", total: int) -> None:
         nonlocal told
@@ -88,11 +108,16 @@ def simulate(
             render.print_message(f"simulated {so_far.seeds} of {total} seeds, {told} failed")
 
     found = sweep(
-        wanted, only=faults, least_s=_min_duration_s(hours), processes=processes or None, progress=progress
+        wanted,
+        only=faults,
+        fault_count=fault_count,
+        least_s=least_s,
+        processes=processes or None,
+        progress=progress,
     )
     if digests is not None:
         _write_digests(digests, found.digests)
-    summary = sweep_summary(found, known, faults, hours)
+    summary = sweep_summary(found, known, faults, hours, fault_count)
     if not render.data(summary, output):
         show_sweep(summary)
     failed = any(not one["unfixed"] for one in summary["failed"])
@@ -135,6 +160,21 @@ def _describe_unusable_fault(name: str, faults: Iterable[str]) -> str:
     return f"{no_such('fault', name, faults)}; `failover simulate --list-faults` shows all"
 
 
+def _pick_seeds(seeds: str, full_fleets: int | None) -> Sequence[int]:
+    from failover.lab.simulation.fleet import shape_of
+
+    in_range = _parse_seed_range(seeds)
+    if full_fleets is None:
+        return in_range
+    full = list(islice((seed for seed in in_range if shape_of(seed).short), min(full_fleets, len(in_range))))
+    if len(full) < full_fleets:
+        raise Stop(
+            exit_codes.USAGE,
+            f"--full-fleets {full_fleets}: the seeds {seeds} have only {len(full)}; about one fleet in five is full",
+        )
+    return full
+
+
 def _parse_seed_range(text: str) -> range:
     first, dots, last = text.partition("..")
     if not first.isdigit() or (dots and not last.isdigit()):
@@ -151,25 +191,6 @@ def _min_duration_s(hours: float) -> float:
     from failover.lab.simulation.player import MIN_DURATION_S
 
     return max(MIN_DURATION_S, hours * 3600)
-
-
-def _play_seed(
-    seed: int,
-    faults: list[str],
-    *,
-    log: bool,
-    shrink: bool,
-    save: Path | None,
-    hours: float,
-    output: render.Format,
-) -> int:
-    from failover.lab.simulation.fault_schedule import schedule_of
-    from failover.lab.simulation.player import play
-
-    result = play(
-        seed, schedule_of(seed, only=faults), least_s=_min_duration_s(hours), only=faults, tell=True
-    )
-    return show_seed(_shrink_and_save(result, shrink=shrink, save=save), log=log, output=output)
 
 
 def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about: str = "") -> "Result":

@@ -269,6 +269,21 @@ Hours = Annotated[
         help="Hours of repeated faults to simulate for each seed. With 0, each simulation covers only a few minutes.",
     ),
 ]
+FaultCount = Annotated[
+    int | None,
+    typer.Option(
+        "--fault-count", metavar="N", min=1, help="Inject only each seed's loss and N-1 of its other faults."
+    ),
+]
+FullFleets = Annotated[
+    int | None,
+    typer.Option(
+        "--full-fleets",
+        metavar="N",
+        min=1,
+        help="Of --seeds, simulate only the first N whose fleet is full and sheds replicas.",
+    ),
+]
 
 
 @app.command("simulate", rich_help_panel=SETUP_PANEL)
@@ -285,6 +300,8 @@ def simulate(
         int | None, typer.Option("--seed", help="Simulate one seed and show what happened.")
     ] = None,
     faults: Kinds = None,
+    fault_count: FaultCount = None,
+    full_fleets: FullFleets = None,
     scenario: ScenarioOption = None,
     log: Annotated[
         bool, typer.Option("--log", help="With --seed or --scenario: print the whole log.")
@@ -321,7 +338,7 @@ def simulate(
     simulation.check_compatible_options(
         scenario=scenario, story=story, seed=seed, seeds=seeds, faults=faults, log=log, shrink=shrink,
         save=save, processes=processes, marks=marks, hours=hours,
-        digests=digests, unfixed=unfixed, strict=strict,
+        digests=digests, unfixed=unfixed, strict=strict, fault_count=fault_count, full_fleets=full_fleets,
     )  # fmt: skip
     if scenario is not None:
         raise Stop(simulation.run_scenario(scenario, log=log, output=output))
@@ -341,6 +358,8 @@ def simulate(
             digests=digests,
             unfixed=unfixed,
             strict=strict,
+            fault_count=fault_count,
+            full_fleets=full_fleets,
             output=output,
         )
     )

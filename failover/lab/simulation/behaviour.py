@@ -9,14 +9,14 @@ from failover.model.codec import later
 HEALTH_PATH = "/healthz"
 """This path uses no dependency, so it can pass while every page fails."""
 HEADROOM_RANGE = (1.1, 2.0)
-UNEVEN_HEADROOM_RANGE = (1.34, 2.0)
-"""Uneven placement weights leave a cluster 3 of its 4 replicas, and all its clients. That baseline must carry them."""
 START_MAX_S = 120.0
 HEALTH_PATH_SHARE, OBJECTIVE_SHARE = 0.3, 0.5
 """The fractions of seeds whose probe asks `HEALTH_PATH`, and whose policy limits latency."""
 OBJECTIVE_MS = 1000.0
 ADAPTIVE_SHARES = {"shop": 0.6, "ledger": 0.4}
 """The fraction of seeds in which each application has `traffic: adaptive`. For `ledger`, with its single writer, that must do nothing."""
+STATED_LOAD_SHARE, STATED_LOAD_ERROR = 1 / 3, 0.25
+"""The fraction of seeds whose policy states its load, and by how much of the true load it may be wrong."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,10 +34,16 @@ class Behaviour:
     """The policy's latency objective. Clients give up after this time, or else after the probes' timeout."""
     adaptive: tuple[str, ...] = later(())
     """The applications with `traffic: adaptive`."""
+    stated_utilisation: float | None = later(None)
+    """The usual utilisation according to the policy, from 0 to 1. The true one is 1 / `headroom`."""
+    faults_wait_for_clients: bool = later(False)
+    """Whether the times of faults count from the clients' arrival, and not from second 0. Slow pods delay the first deploy."""
 
     @property
     def is_possible(self) -> bool:
         numbers = (self.headroom, self.start_s, self.objective_ms)
+        if self.stated_utilisation is not None and not 0 < self.stated_utilisation <= 1:
+            return False
         return all(one is None or 0 < one < inf for one in numbers) and self.probe_path.startswith("/")
 
     def safe_floor(self, floor: int) -> int:
@@ -50,20 +56,33 @@ class Behaviour:
             f"headroom {self.headroom:g}, pods start in {self.start_s:g} s, "
             f"the probe asks {self.probe_path}, latency objective {objective}"
             + "".join(f", {name} is adaptive" for name in self.adaptive)
+            + (f", stated utilisation {self.stated_utilisation:.0%}" if self.stated_utilisation else "")
         )
 
 
 PLAIN_BEHAVIOUR = Behaviour()
 
 
-def draw_behaviour(seed: int, *, uneven: bool) -> Behaviour:
+def draw_behaviour(seed: int) -> Behaviour:
     """Draw the behaviour of a seed. Start times are even on a logarithmic scale: half of them are above 11 s."""
     dice = Random(f"behaviour/{seed}")  # noqa: S311 - reproducible, not secret
+    headroom = round(dice.uniform(*HEADROOM_RANGE), 2)
     return Behaviour(
-        headroom=round(dice.uniform(*(UNEVEN_HEADROOM_RANGE if uneven else HEADROOM_RANGE)), 2),
+        headroom=headroom,
         start_s=round(START_MAX_S ** dice.random(), 1),
         probes_feel_load=True,
         probe_path=HEALTH_PATH if dice.random() < HEALTH_PATH_SHARE else PLAIN_BEHAVIOUR.probe_path,
         objective_ms=OBJECTIVE_MS if dice.random() < OBJECTIVE_SHARE else None,
         adaptive=tuple(name for name, share in ADAPTIVE_SHARES.items() if dice.random() < share),
+        stated_utilisation=_draw_stated_utilisation(seed, headroom),
+        faults_wait_for_clients=True,
     )
+
+
+def _draw_stated_utilisation(seed: int, headroom: float) -> float | None:
+    """A headroom of 1.25 is a utilisation of 80 %, which a policy states as 60 to 100 %."""
+    dice = Random(f"stated-load/{seed}")  # noqa: S311 - reproducible, not secret
+    if dice.random() >= STATED_LOAD_SHARE:
+        return None
+    error = dice.uniform(-STATED_LOAD_ERROR, STATED_LOAD_ERROR)
+    return min(1.0, round((1 + error) / headroom, 2))

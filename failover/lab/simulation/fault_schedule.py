@@ -90,6 +90,17 @@ def schedule_of(
     return _finalize_schedule(found, seed, phase, one_may_last=not only)
 
 
+def thinned(seed: int, count: int) -> tuple[ScheduledFault, ...]:
+    """The seed's loss, and `count` - 1 of its other faults, each of another kind. Fewer if the seed has too few kinds."""
+    schedule = schedule_of(seed)
+    loss_number = 0 if shape_of(seed).database else FAULTS_MAX
+    dice = random.Random(f"thin/{seed}")  # noqa: S311 - reproducible, not secret
+    shuffled = dice.sample(schedule, len(schedule))
+    by_kind = {planned.fault: planned for planned in shuffled if planned.number != loss_number}
+    others = dice.sample(list(by_kind.values()), min(len(by_kind), count - 1))
+    return tuple(planned for planned in schedule if planned.number == loss_number or planned in others)
+
+
 def _finalize_schedule(
     drawn: list[ScheduledFault], seed: int, phase: int, *, one_may_last: bool
 ) -> tuple[ScheduledFault, ...]:

@@ -45,6 +45,7 @@ from failover.model.replicas import ReplicaMode
 from failover.model.resources import Resources
 from failover.model.schedule import JobKind, Schedule, Window
 from failover.model.timing import Profile, Timing
+from failover.model.traffic import StatedLoad
 from failover.model.zones import DNSName, Zone, ZoneServer
 
 from .behaviour import PLAIN_BEHAVIOUR, Behaviour, draw_behaviour
@@ -249,8 +250,7 @@ TIMING = Timing(
 def shape_of(seed: int) -> Shape:
     """Choose the fleet of a seed."""
     shape = _undrilled_shape(seed).with_drills() if seed in DRILL_SEEDS else _undrilled_shape(seed)
-    uneven = shape.trait == WEIGHTED or shape.scheduled
-    return replace(shape, behaviour=draw_behaviour(seed, uneven=uneven)) if seed > PLAIN_SEEDS else shape
+    return replace(shape, behaviour=draw_behaviour(seed)) if seed > PLAIN_SEEDS else shape
 
 
 def _undrilled_shape(seed: int) -> Shape:
@@ -306,6 +306,8 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
     even = tuple(PlacementRule(cluster=name) for name in names)
     rules = (replace(even[0], weight=2), *even[1:]) if shape.trait == WEIGHTED else even
     mode = random.choices((Mode.AUTO, Mode.APPROVE, Mode.RECOMMEND), (0.86, 0.1, 0.04))[0]
+    # The replicas of a seed fail only the requests that they cannot carry.
+    load = StatedLoad(utilisation=shape.behaviour.stated_utilisation, collapses=False)
     shop = Application(
         name=ApplicationName("shop"),
         mode=mode,
@@ -317,6 +319,7 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
         floor=shape.behaviour.safe_floor(random.choice((60, 100))),
         on_shortage=_on_shortage(random, shape),
         tier=1,
+        load=load,
         data_probe=DataProbe(path=shape.behaviour.probe_path),
     )
     ledger = Application(
@@ -334,6 +337,7 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
         floor=shape.behaviour.safe_floor(60),
         on_shortage=OnShortage.PARTIAL,
         tier=2,
+        load=load,
     )
     zone = Zone(
         name=ZONE,

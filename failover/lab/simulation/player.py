@@ -38,6 +38,7 @@ from .faults import FAULTS, Fault
 from .faults.registry import NoEffect
 from .findings import worst_first
 from .fleet import Shape, shape_of
+from .judge.balance import Balances, balances_of
 from .judge.circumstances import ReferenceMeter
 from .judge.cost import NO_COST, Cost, Intolerable, cost_of, intolerable
 from .judge.record import Second
@@ -90,6 +91,7 @@ class Result:
 
     `lines` is the log. `timeline` describes what clients and operators experienced, in lines to merge into the log.
     `without_effect`: the faults that found nothing to break. `stopped`: whether `stop` ended the simulation.
+    `faults_from_s`: the second from which the times of `schedule` count. `balances`: the requests saved and harmed.
     """
 
     seed: int
@@ -108,6 +110,8 @@ class Result:
     steps: Counter[str] = field(default_factory=Counter)
     checks: Counter[str] = field(default_factory=Counter)
     cost: Cost = NO_COST
+    balances: Balances = field(default_factory=dict)
+    faults_from_s: float = 0.0
     without_effect: list[ScheduledFault] = field(default_factory=list)
     stopped: bool = False
 
@@ -202,6 +206,7 @@ async def _play_world(
     result.violations = worst_first([*result.violations, *found, *judge(witness.record)])
     result.timeline = list(timeline(witness.record))
     result.cost = cost_of(witness.record)
+    result.balances = balances_of(witness.record)
     counts.finish(world)
     result.simulated_s = world.mono
     await world.stop()
@@ -278,11 +283,14 @@ async def _play_phases(
         world.log(f"clients arrive: {world.behaviour}")
         world.background_tasks.append(asyncio.ensure_future(follow_clients(world)))
     witness.begin()
+    result.faults_from_s = since = world.mono if world.behaviour.faults_wait_for_clients else 0.0
     if world.policy.drills:
         dice = random.Random(f"drills/{result.seed}")  # noqa: S311 - reproducible, not secret
-        world.background_tasks.append(asyncio.ensure_future(keep_drilling(world, dice, fault_phase_s)))
+        world.background_tasks.append(
+            asyncio.ensure_future(keep_drilling(world, dice, since + fault_phase_s))
+        )
     world.backups[:] = [world.disk.copy()]
-    lasting[:] = await _play_phase(world, result, result.schedule, since=0.0, fault_phase_s=fault_phase_s)
+    lasting[:] = await _play_phase(world, result, result.schedule, since=since, fault_phase_s=fault_phase_s)
     phase = 0
     while world.mono < least_s - 1.0:
         phase += 1
@@ -304,18 +312,20 @@ async def _play_phase(
 ) -> list[tuple[ScheduledFault, Undo]]:
     """Play faults, recovery and failback. Return the faults that last."""
     lasting: list[tuple[ScheduledFault, Undo]] = []
+    # What people do in the first phase must not depend on how soon this release of the controller was ready.
+    dice = f"{result.seed}/{since - result.faults_from_s}"
     try:
         async with asyncio.timeout(fault_phase_s + PHASE_MAX_S):
             lasting = await _play_faults(world, result, schedule, since=since, fault_phase_s=fault_phase_s)
-            acks = random.Random(f"ack/{result.seed}/{since}").random() < ACKS_SHARE  # noqa: S311 - reproducible, not secret
+            acks = random.Random(f"ack/{dice}").random() < ACKS_SHARE  # noqa: S311 - reproducible, not secret
             await _end_operator_restrictions(world, {one.fault for one, _ in lasting}, acks=acks)
             await end_of_drill(world)
-            await maybe_rebalance(world, random.Random(f"balance/{result.seed}/{since}"))  # noqa: S311 - reproducible, not secret
+            await maybe_rebalance(world, random.Random(f"balance/{dice}"))  # noqa: S311 - reproducible, not secret
             asks = world.database is None  # else once: a failback waits for the commands of `status`
             await fail_back_regions(world, EARLY_FAILBACK_S if asks else 0.0)
             await wait_until_settled(world)
             await fail_back_regions(world, FAILBACK_S if asks else 1.0)
-            await rebalance_after_manual_scaling(world, random.Random(f"even/{result.seed}/{since}"))  # noqa: S311 - reproducible, not secret
+            await rebalance_after_manual_scaling(world, random.Random(f"even/{dice}"))  # noqa: S311 - reproducible, not secret
             await wait_until_settled(
                 world, max(QUIET_PHASE_S / 10, since + MIN_DURATION_S + ROUNDING_S - world.mono)
             )

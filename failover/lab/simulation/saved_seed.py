@@ -80,7 +80,8 @@ def read_saved_seed(path: Path) -> SavedSeed:
         raise SavedSeedError(f"`shape` must be one of {', '.join(SHAPES)}")
     if not story.behaviour.is_possible:
         raise SavedSeedError(
-            "the numbers of `behaviour` must be finite and above 0, and its `probe_path` must begin with /"
+            "the numbers of `behaviour` must be finite and above 0, its `stated_utilisation` at most 1, "
+            "and its `probe_path` must begin with /"
         )
     for number, item in enumerate(story.schedule, 1):
         if item.fault not in FAULTS:

@@ -32,21 +32,25 @@ def shrink(result: Result, invariant: str = "") -> tuple[ScheduledFault, ...]:
     if finding is None:
         raise ValueError(f"seed {result.seed} does not violate {invariant or 'any invariant'}")
     latest = rated_at(finding) + (HARM_S if finding.check == "harm" else 0)
+    latest -= result.faults_from_s
     suspects = [one for one in result.schedule if one.at <= latest and one not in result.without_effect]
     kept = fewest(
-        result.schedule, _likeliest_first(suspects, finding), ShrinkTrials(result, finding).reproduces
+        result.schedule,
+        _likeliest_first(suspects, finding.at - result.faults_from_s),
+        ShrinkTrials(result, finding).reproduces,
     )
     return tuple(one for one in result.schedule if one in kept)
 
 
-def _likeliest_first(faults: Sequence[ScheduledFault], finding: Violation) -> list[ScheduledFault]:
+def _likeliest_first(faults: Sequence[ScheduledFault], found_at: float) -> list[ScheduledFault]:
+    """`found_at`: the time of the finding, counted like those of the faults."""
     kinds = Counter(one.fault for one in faults)
 
     def suspicion(one: ScheduledFault) -> float:
         area = FAULTS[one.fault].area
-        ended = not one.lasts and one.at + one.seconds + AFTERMATH_S / 2 < finding.at
-        recent = not ended and one.at <= finding.at + AFTERMATH_S / 2
-        traces = area in LEAVING_TRACES and finding.at > FAULT_PHASE_S
+        ended = not one.lasts and one.at + one.seconds + AFTERMATH_S / 2 < found_at
+        recent = not ended and one.at <= found_at + AFTERMATH_S / 2
+        traces = area in LEAVING_TRACES and found_at > FAULT_PHASE_S
         return (
             2 * (one.fault in LOSSES)
             + 2 * (recent or traces)

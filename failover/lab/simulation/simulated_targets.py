@@ -91,6 +91,12 @@ class SimCluster(ClusterWorld):
         """When a controller began to list the contents of namespaces, and of which kind ("": all)."""
         self.disturbed_at = float("-inf")
         """When others last changed or deleted an object."""
+        self.twin: ClusterWorld | None = None
+        """Its copy in the fleet without a controller, which loses and regains the same nodes."""
+
+    def last_scaled_by(self, ref: WorkloadRef) -> str:
+        """The field manager that last changed the workload's replicas; "" if none has."""
+        return next((manager for _, scaled, _, manager in reversed(self.scaled_by) if scaled == ref), "")
 
     def note_external_change(self) -> None:
         """Record that another client has just changed an object."""
@@ -114,6 +120,9 @@ class SimCluster(ClusterWorld):
         for ref in self.workloads:
             self.remember(ref)
         super().set_nodes(nodes, noticed_s=noticed_s)
+        if self.twin is not None:
+            self.twin.ready_s = self.ready_s
+            self.twin.set_nodes(nodes, noticed_s=noticed_s)
 
     def remove_object(self, ref: ObjectRef) -> None:
         """Delete an object as another client would. Deleting a namespace also deletes its contents."""

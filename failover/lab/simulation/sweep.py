@@ -13,11 +13,12 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, field
 
 from . import coverage
-from .fault_schedule import schedule_of
+from .fault_schedule import schedule_of, thinned
 from .faults.databases import LOSS, TROUBLE
 from .faults.registry import drawn_faults, faults_of
 from .findings import Harm
 from .fleet import SHAPES
+from .judge.balance import Balances
 from .judge.cost import Cost, Intolerable
 from .oracles import DATABASE_ORACLES, ORACLES
 from .player import MIN_DURATION_S, Result, play
@@ -36,6 +37,9 @@ class Sweep:
     seconds: float = 0.0
     failed: list[Result] = field(default_factory=list)
     costs: dict[int, Cost] = field(default_factory=dict)
+    balances: dict[int, Balances] = field(default_factory=dict)
+    shedding: set[int] = field(default_factory=set)
+    """The seeds whose fleet is full, and sheds."""
     intolerable: dict[int, list[Intolerable]] = field(default_factory=dict)
     fleets: Counter[str] = field(default_factory=Counter)
     faults: Counter[str] = field(default_factory=Counter)
@@ -51,6 +55,9 @@ class Sweep:
         self.simulated_s += result.simulated_s
         self.fleets[result.shape] += 1
         self.costs[result.seed] = result.cost
+        self.balances[result.seed] = result.balances
+        if SHAPES[result.shape].short:
+            self.shedding.add(result.seed)
         if result.intolerable:
             self.intolerable[result.seed] = result.intolerable
         if result.violations:
@@ -100,17 +107,18 @@ def sweep(
     seeds: Sequence[int],
     *,
     only: Sequence[str] = (),
+    fault_count: int | None = None,
     least_s: float = MIN_DURATION_S,
     processes: int | None = None,
     progress: OnProgress | None = None,
 ) -> Sweep:
     """Simulate all seeds, each for at least `least_s` simulated seconds. `only` limits the faults to those named.
 
-    The result does not depend on the number of processes.
+    `fault_count` thins each seed to that many faults. The result does not depend on the number of processes.
     """
     began, found = time.monotonic(), Sweep()
     workers = processes or os.cpu_count() or 1
-    tasks = [(seed, tuple(only), least_s) for seed in seeds]
+    tasks = [(seed, tuple(only), fault_count, least_s) for seed in seeds]
     if workers == 1 or len(tasks) == 1:
         results: Iterable[Result] = map(_play_seed, tasks)
         _gather(found, results, len(tasks), progress)
@@ -129,6 +137,14 @@ def _gather(found: Sweep, results: Iterable[Result], total: int, progress: OnPro
             progress(found, total)
 
 
-def _play_seed(task: tuple[int, tuple[str, ...], float]) -> Result:
-    seed, only, least_s = task
-    return play(seed, schedule_of(seed, only=only), least_s=least_s, only=only)
+def _play_seed(task: tuple[int, tuple[str, ...], int | None, float]) -> Result:
+    return play_seed(*task)
+
+
+def play_seed(
+    seed: int, only: Sequence[str], fault_count: int | None, least_s: float, *, tell: bool = False
+) -> Result:
+    """Play one seed as a sweep with these arguments does. `tell`: keep the log in the result."""
+    if fault_count is None:
+        return play(seed, schedule_of(seed, only=only), least_s=least_s, only=only, tell=tell)
+    return play(seed, thinned(seed, fault_count), least_s=least_s, tell=tell)

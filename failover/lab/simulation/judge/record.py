@@ -65,6 +65,7 @@ class Second(NamedTuple):
     * `broken`: whether a cluster is down, returns errors or has lost a workload, or the database does not have exactly one writer.
     * `writers`: the database members that accept writes.
     * `reference`: by application, the share that would fail under the reference operator; None if it was not measured.
+    * `untouched`: by application, the share that fails in the twin without a controller; None if it was not measured.
     * `leader_known`: whether a running controller believes that there is a leader, as a standby does for seconds after a crash.
     * `outage_suspected`: whether the metrics show a failing application, or a region that cannot be judged.
     """
@@ -77,6 +78,7 @@ class Second(NamedTuple):
     broken: bool = False
     writers: tuple[str, ...] = ()
     reference: Mapping[str, float] | None = None
+    untouched: Mapping[str, float] | None = None
     leader_known: bool = False
     outage_suspected: bool = False
 

@@ -20,7 +20,7 @@ from failover.model.records import RecordSet
 from .record import FOREIGN, NO_ADDRESS, JudgedFleet, ServedPlace, WorkloadCounts
 
 
-def _shares_by_cluster(world: TrueState, found: RecordSet | None) -> dict[str, float]:
+def shares_by_cluster(world: TrueState, found: RecordSet | None) -> dict[str, float]:
     if found is None or not found.values:
         return {NO_ADDRESS: 1.0}
     weights = found.weights or (1,) * len(found.values)
@@ -46,7 +46,7 @@ def shares_of(world: TrueState, application: str, versions: Sequence[Version]) -
     if not versions:
         return {NO_ADDRESS: 1.0}
     if all(one is versions[0] for one in versions):
-        return _shares_by_cluster(world, zone.answers(versions[0], zone.is_healthy).get(key))
+        return shares_by_cluster(world, zone.answers(versions[0], zone.is_healthy).get(key))
     total: Counter[str] = Counter()
     for one in versions:
         total.update(shares_of(world, application, [one]))
@@ -60,7 +60,7 @@ def usual_shares(world: TrueState, application: str) -> dict[str, float]:
         homes = [name for name in world.clusters if world.initial_replicas(name, MAIN_WORKLOADS[application])]
         return dict.fromkeys(homes, 1 / len(homes))
     as_owned = replace(world.zones[ZONE].current.routed[steered.name], records=steered.records)
-    return _shares_by_cluster(world, steered.answers(as_owned))
+    return shares_by_cluster(world, steered.answers(as_owned))
 
 
 def demand_of(world: TrueState, application: str) -> float:
@@ -121,6 +121,11 @@ def awaits_redeploy(world: TrueState) -> bool:
     )
 
 
+def carried_by(world: TrueState, replicas: int, demand: float) -> float:
+    """The share of all clients that these replicas carry. With a headroom of 1.5, 4 of 12 needed replicas carry half."""
+    return world.behaviour.headroom * replicas / demand if demand else float(bool(replicas))
+
+
 def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str, ServedPlace]:
     """For each cluster: whether the application answers there, its capacity, and whether it reaches a database writer."""
     ref, found = MAIN_WORKLOADS[application], dict[str, ServedPlace]()
@@ -129,11 +134,7 @@ def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str,
     for name in world.clusters:
         answers = 1.0 - world.failing_share(name, application) if is_up(world, name, application) else 0.0
         ready = ready_of(world, name, ref) if all(ready_of(world, name, part) for part in parts) else 0
-        found[name] = ServedPlace(
-            answers,
-            world.behaviour.headroom * ready / demand if demand else float(bool(ready)),
-            name in writing,
-        )
+        found[name] = ServedPlace(answers, carried_by(world, ready, demand), name in writing)
     return found
 
 

@@ -7,7 +7,7 @@ metrics that the alert rules read.
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from failover.controller.app import Controller
@@ -38,6 +38,7 @@ from .record import (
     failures_of,
 )
 from .rules import DETECTION_S, SECONDS_LATE_S, wrong_ending
+from .untouched import UntouchedTwin
 
 DELIBERATE_FAULT_AREAS = ("people", "edits")
 """Fault areas that do not justify a page, because a person acted on purpose."""
@@ -85,7 +86,8 @@ def _suspects_outage(controller: Controller) -> bool:
 class Witness:
     """Fills in `record` while a simulation runs.
 
-    Call `begin` once the fleet is healthy, `see` with every event, and `wait_for_the_end` after the last fault.
+    Call `begin` once the fleet is healthy, `see` with every event, and `wait_for_the_end` after the last fault. With a
+    `reference`, it also compares the fleet with the reference operator's copy and with its untouched twin.
     """
 
     def __init__(self, world: SimulatedWorld, runs: Runs, reference: ReferenceMeter | None = None) -> None:
@@ -97,6 +99,7 @@ class Witness:
         self._endpoints: dict[str, dict[str, ServedPlace]] = {}
         self._zone_versions = deque([world.zones[ZONE].current], maxlen=2)
         self._first: JudgedFleet | None = None
+        self._twin: UntouchedTwin | None = None
         self._rebalanced = False
         self._moved_for_balance: set[str] = set()
 
@@ -115,6 +118,8 @@ class Witness:
             self._record_accepted_risk(
                 loss=promote is not Promote.PERSON, second_writer=promote is Promote.UNFENCED
             )
+        if self._reference is not None:
+            self._twin = UntouchedTwin(world)
         self._take_snapshot()
 
     def _record_accepted_risk(self, *, loss: bool, second_writer: bool) -> None:
@@ -154,6 +159,7 @@ class Witness:
                 broken=unwell or (world.database is not None and len(writers) != 1),
                 writers=writers,
                 reference=self._reference.measure(self._endpoints, demands) if self._reference else None,
+                untouched=self._measure_twin(demands),
                 leader_known=any(one.election.knows_leader() for one in running),
                 outage_suspected=any(map(_suspects_outage, running)),
             )
@@ -162,10 +168,19 @@ class Witness:
             watcher()
         asyncio.get_running_loop().call_later(1.0, self._take_snapshot)
 
+    def _measure_twin(self, demands: Mapping[str, float]) -> dict[str, float] | None:
+        if self._twin is None:
+            return None
+        return {
+            name: self._twin.measure(name, self._endpoints[name], demands[name]) for name in MAIN_WORKLOADS
+        }
+
     def see(self, event: trace.Event) -> None:
         """Record one simulation event, if it is a new zone version, a controller's change, a fault or an operator's command."""
         if isinstance(event, trace.Published):
             self._zone_versions.append(self._world.zones[ZONE].current)
+            if self._twin is not None and not event.by:
+                self._twin.note_zone_edit(*self._zone_versions)
         elif isinstance(event, trace.Applied) and event.kind in ("scale", "records", "object"):
             self._note_change(event)
         elif isinstance(event, trace.FaultSwitched):
