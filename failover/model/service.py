@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum, IntEnum, auto
+from fractions import Fraction
 
 from failover.model.checks import FailureCause as FailureCause
 from failover.model.checks import ServiceState as ServiceState
@@ -163,6 +164,12 @@ class ServiceHealth:
     def failure_for(self, reader: ServiceReader) -> FailureEvidence | None:
         """The first failure on which this reader must act."""
         return next(filter(NEEDS[reader].met_by, self.failures), None)
+
+    @property
+    def measured_share(self) -> Fraction:
+        """The share of requests that were measured to fail, in thousandths. What replica counts suggest is left out."""
+        shares = (failure.share or 0.0 for failure in self.failures if failure.strength >= Strength.MEASURED)
+        return Fraction(round(1000 * max(shares, default=0.0)), 1000)
 
     @property
     def is_seen_to_serve(self) -> bool:

@@ -185,5 +185,7 @@ class Snapshot:
     """The value of each application and cluster that is `failing`."""
     suspensions: Suspensions = field(default_factory=dict)
     """The latest suspension of each application and cluster, including those that are no longer `active`."""
+    requests_per_s: Mapping[ApplicationPlace, float] = field(default_factory=dict)
+    """By Prometheus, for the applications that state `requestsPerReplica`."""
     uncovered_names: Mapping[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
     """Empty standby clusters whose certificate does not cover a DNS name of the application, with the reason."""

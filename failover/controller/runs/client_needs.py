@@ -9,13 +9,15 @@ from failover.execution.guards.guard_context import ReadinessSnapshot
 from failover.execution.runs.address_runs import records_sent_since
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
-from failover.model.policy import Application, Workload
+from failover.model.policy import Application, WorkloadRef
 from failover.model.replicas import ReplicaMode
+from failover.model.service import ServiceState
 from failover.model.values import replace
+from failover.planner.clients.load_sources import WorkloadFacts, replica_loads
 from failover.planner.clients.service import Need, follows_names
 from failover.planner.databases.beside import restrict_to_region
 from failover.planner.fleet_view import published_values
-from failover.planner.records.clients import clients_of
+from failover.planner.records.clients import Clients, clients_of
 from failover.planner.target.cluster_replicas import replicas_by_cluster
 
 
@@ -55,11 +57,10 @@ def with_needs(context: Context, name: ApplicationName, reading: ReadinessSnapsh
         context.observed.withheld.values,
     )
     single = context.observed.single_by_volume()
-    needs = {
-        one.ref: _need(context, application, one)
-        for one in application.workloads
-        if not one.has_single_writer(by_volume=one.ref in single)
-    }
+    needs = _needs(context, application, clients)
+    for workload in application.workloads:
+        if workload.has_single_writer(by_volume=workload.ref in single):
+            del needs[workload.ref]
     last_ready = {
         (cluster, one.ref): state.ready
         for cluster, seen in context.observed.inventories.items()
@@ -69,18 +70,41 @@ def with_needs(context: Context, name: ApplicationName, reading: ReadinessSnapsh
     return replace(reading, clients=clients, needs=needs, last_ready=last_ready)
 
 
-def _need(context: Context, application: Application, workload: Workload) -> Need:
-    """Return how many replicas of the workload clients need, and each cluster's count in normal operation (`resting`)."""
-    inventories, moves, now = context.observed.inventories, context.history.moves, context.now()
-    rows = replicas_by_cluster(moves, application.name, workload, inventories, now)
-    read = (
-        seen.workload(workload.ref) for rule in workload.placement if (seen := inventories.get(rule.cluster))
+def _needs(context: Context, application: Application, clients: Clients) -> dict[WorkloadRef, Need]:
+    """Return how many replicas of each workload clients need, their load, and each cluster's baseline."""
+    name, now = application.name, context.now()
+    inventories, moves = context.observed.inventories, context.history.moves
+    facts = {}
+    for workload in application.workloads:
+        rows = replicas_by_cluster(moves, name, workload, inventories, now)
+        facts[workload.ref] = WorkloadFacts(
+            demand=context.demand.demand_of(name, workload, inventories, moves, now),
+            baseline={cluster: row.resting for cluster, row in rows.items()},
+            states={
+                rule.cluster: state
+                for rule in workload.placement
+                if (seen := inventories.get(rule.cluster)) and (state := seen.workload(workload.ref))
+                if state.exists
+            },
+        )
+    loads = replica_loads(
+        application,
+        clients,
+        facts,
+        fails=lambda cluster: context.services.of(name, cluster).state is ServiceState.FAILING,
+        requests_per_s=context.traffic.requests_per_s(),
+        suspensions=context.history.suspensions,
+        now=now,
     )
-    states = [state for state in read if state is not None and state.exists]
-    return Need(
-        demand=context.demand.demand_of(application.name, workload, inventories, moves, now),
-        resting={name: one.resting for name, one in rows.items()},
-        follows_names=follows_names(application, workload, states),
-        each=workload.mode is ReplicaMode.EACH,
-        autoscaled=any(state.autoscaler is not None for state in states),
-    )
+    return {
+        workload.ref: Need(
+            demand=facts[workload.ref].demand,
+            resting=facts[workload.ref].baseline,
+            follows_names=follows_names(application, workload, facts[workload.ref].states.values()),
+            each=workload.mode is ReplicaMode.EACH,
+            autoscaled=any(state.autoscaler for state in facts[workload.ref].states.values()),
+            load=loads[workload.ref],
+            usual=context.demand.usual.replicas.get((name, workload.ref), {}),
+        )
+        for workload in application.workloads
+    }

@@ -498,6 +498,7 @@ class Context:
             unproven=self.releases.unproven,
             databases=self.databases.states(now),
             services=self.services.failing(),
+            requests_per_s=self.traffic.requests_per_s(),
             uncovered_names=self.checks.uncovered(),
             objects=tuple(
                 without_created(found, self.created) for _, found in sorted(self.seen_objects.items())

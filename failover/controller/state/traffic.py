@@ -53,6 +53,21 @@ class TrafficWatch:
     def state(self, application: ApplicationName, cluster: ClusterName) -> TrafficState | None:
         return self._states.get((application, cluster))
 
+    def requests_per_s(self) -> dict[tuple[ApplicationName, ClusterName], float]:
+        """The present request rates of the applications that state what a replica carries."""
+        if not self._states:
+            return {}
+        stating = {
+            application.name
+            for application in self._policy().applications
+            if application.load.requests_per_replica
+        }
+        return {
+            place: state.rates.total_per_s
+            for place, state in self._states.items()
+            if place[0] in stating and state.rates is not None and state.gap is None
+        }
+
     def keep_up(self) -> None:
         """Follows the policy, and forgets old readings."""
         if (policy := self._policy()) is not self._followed and self._ports.metrics is not None:

@@ -8,8 +8,12 @@ from collections.abc import Mapping
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ClusterName
-from failover.model.policy import Application, Workload
+from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.replicas import ReplicaMode
+from failover.model.verdict import VerdictKind
+from failover.planner.clients.load_sources import WorkloadFacts, replica_loads
+from failover.planner.clients.outlook import Outlook
+from failover.planner.clients.replica_load import ASSUMED_LOAD, ReplicaLoad
 from failover.planner.clients.service import Need, follows_names
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.clients import Clients, clients_of
@@ -56,14 +60,70 @@ def need_of(
     if demand is None:
         known = fleet.demands.get((application.name, workload.ref))
         demand = known.replicas if known is not None else sum(resting.values())
-    states = [
-        state for rule in workload.placement if (state := fleet.state(rule.cluster, workload.ref)) is not None
-    ]
+    states = {
+        rule.cluster: state
+        for rule in workload.placement
+        if (state := fleet.state(rule.cluster, workload.ref))
+    }
     unread = any(rule.cluster not in resting for rule in workload.placement if rule.cluster in fleet.sources)
     return Need(
         demand=demand,
         resting=resting,
-        follows_names=follows_names(application, workload, states) and not unread,
+        follows_names=follows_names(application, workload, states.values()) and not unread,
         each=workload.mode is ReplicaMode.EACH,
-        autoscaled=any(state.autoscaler is not None for state in states),
+        autoscaled=any(state.autoscaler is not None for state in states.values()),
+        load=fleet.once(_loads, application).get(workload.ref, ASSUMED_LOAD),
+        usual=fleet.snapshot.usual.get((application.name, workload.ref), {}),
+    )
+
+
+def _loads(fleet: FleetView, application: Application) -> dict[WorkloadRef, ReplicaLoad]:
+    snapshot, name = fleet.snapshot, application.name
+    workloads = {}
+    for workload in application.workloads:
+        baseline = {cluster: row.resting for cluster, row in fleet.replicas(name, workload).items()}
+        known = fleet.demands.get((name, workload.ref))
+        workloads[workload.ref] = WorkloadFacts(
+            demand=known.replicas if known is not None else sum(baseline.values()),
+            baseline=baseline,
+            states={
+                cluster: state
+                for cluster in baseline
+                if fleet.fresh(cluster) and (state := fleet.state(cluster, workload.ref))
+            },
+        )
+    return replica_loads(
+        application,
+        clients_in(fleet, application),
+        workloads,
+        fails=lambda cluster: (name, cluster) in snapshot.services or fleet.kind(cluster).no_longer_serves,
+        requests_per_s=snapshot.requests_per_s,
+        suspensions=snapshot.suspensions,
+        now=snapshot.now,
+    )
+
+
+def outlook_of(fleet: FleetView, application: Application) -> Outlook:
+    """The application's present facts, by the latest inventories and measurements."""
+    clients, snapshot = clients_in(fleet, application), fleet.snapshot
+    errors = {
+        cluster: share
+        for cluster in clients.clusters
+        if (health := snapshot.services.get((application.name, cluster))) and (share := health.measured_share)
+    }
+    return Outlook(
+        clients=clients,
+        needs={
+            workload.ref: need_of(fleet, application, workload)
+            for workload in application.workloads
+            if not workload.has_single_writer(by_volume=workload.ref in fleet.with_single_volume)
+        },
+        ready={
+            (cluster, workload.ref): min(state.ready, state.wanted)
+            for workload in application.workloads
+            for cluster in application.clusters
+            if (state := fleet.states.get((cluster, workload.ref))) is not None
+        },
+        errors=errors,
+        lost={cluster for cluster in errors if fleet.kind(cluster) is VerdictKind.DOWN},
     )

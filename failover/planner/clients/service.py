@@ -1,13 +1,14 @@
-"""Computes how well a workload serves its clients, from the DNS records, the ready replicas and the demand.
+"""Computes how well one workload serves its clients, from the DNS records, the ready replicas and the demand.
 
-The demand is the number of replicas that clients need. If `shop` needs 12 and DNS sends half of its clients to `west`, then
-`west` needs 6, and counts as serving them all with two thirds of that, 4. The `floor` is the percentage of the demand that must
+The demand is the number of replicas that clients need at their usual load. If `shop` needs 12 and DNS sends half of its clients
+to `west`, then `west` needs 6. `estimate.py` says what happens with fewer. The `floor` is the percentage of the demand that must
 be ready in total. `resting` and `at_rest` refer to the baseline, the state in normal operation.
 
 The result is independent of any plan. The planner, `status` and a run's check before each removal all call `service`.
 """
 
 from collections.abc import Collection, Mapping
+from dataclasses import field
 from fractions import Fraction
 from math import ceil
 
@@ -16,9 +17,10 @@ from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, Workload
 from failover.model.ratios import product, quotient, sum_of
 from failover.model.values import replace, value_type
+from failover.planner.clients.estimate import Shares, Supply, estimate
 from failover.planner.clients.floor import keeps_floor
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
-from failover.planner.records.clients import Clients, Shares
+from failover.planner.clients.replica_load import ASSUMED_LOAD, ReplicaLoad
+from failover.planner.records.clients import Clients
 
 Ready = Mapping[ClusterName, int]
 
@@ -37,23 +39,28 @@ class Need:
     autoscaled: bool = False
     drained: Collection[ClusterName] = ()
     """Clusters whose clients and replicas both move to the others. Their replicas stay part of the demand."""
+    load: ReplicaLoad = ASSUMED_LOAD
+    usual: Mapping[ClusterName, int] = field(default_factory=dict)
+    """The replicas that carried each cluster's clients when the fleet was last in order."""
 
 
 @value_type
 class Service:
     """How well one workload serves its clients (not a Kubernetes Service).
 
-    `ready`: the replicas that clients reach. `demand`: the replicas that the floor is a percentage of. `shares`: each cluster's
-    share of the clients.
+    `demand`: the replicas that the floor is a percentage of. `shares`: each cluster's share of the clients.
     """
 
-    ready: Ready
+    supply: Supply
     demand: int
-    shares: Shares
-    needed: Mapping[ClusterName, Fraction]
-    """The replicas that each cluster's share of the clients needs."""
-    least: Mapping[ClusterName, int]
-    """The minimum for each cluster: two thirds of `needed`, or a smaller share if its baseline has a smaller one."""
+    shares: Shares = field(default_factory=dict)
+    divisions: Collection[Shares] = ()
+    """The ways in which DNS may really divide the clients. Empty if it does not decide which replicas serve them."""
+
+    @property
+    def ready(self) -> Ready:
+        """The replicas that clients reach."""
+        return self.supply.ready
 
     @property
     def capacity(self) -> int:
@@ -63,26 +70,37 @@ class Service:
         return keeps_floor(ready=self.capacity, demand=self.demand, floor=floor)
 
     @property
-    def served(self) -> Fraction:
-        """The share of clients that are served. A cluster serves all its clients once it has two thirds of its `needed` replicas."""
-        return self._served_with(MIN_READY_SHARE)
+    def needed(self) -> dict[ClusterName, Fraction]:
+        """The replicas that serve each cluster's share of the clients at their usual load."""
+        shares = self.shares if self.divisions else {}
+        return {name: product(share, self.supply.demand) for name, share in shares.items()}
 
     @property
-    def served_without_headroom(self) -> Fraction:
-        """Like `served`, if a replica carries no more than its usual load."""
-        return self._served_with(Fraction(1))
+    def peak_shares(self) -> dict[ClusterName, Fraction]:
+        """The largest share of the clients that each cluster may get."""
+        shares = self.shares if self.divisions else {}
+        return {name: max(division[name] for division in self.divisions) for name in shares}
 
-    def _served_with(self, enough: Fraction) -> Fraction:
-        if not self.needed:
-            return min(Fraction(1), self.capacity / (enough * self.demand)) if self.demand else Fraction(1)
-        return sum(
-            (
-                share * min(Fraction(1), self.ready.get(name, 0) / (enough * self.needed[name]))
-                for name, share in self.shares.items()
-                if share
-            ),
-            Fraction(),
-        )
+    @property
+    def least(self) -> dict[ClusterName, int]:
+        """The fewest replicas that carry the clients whom each cluster may get."""
+        return {
+            name: ceil(self.supply.replicas_to_carry(name, share)) for name, share in self.peak_shares.items()
+        }
+
+    @property
+    def served(self) -> Fraction:
+        """The share of the clients that the ready replicas carry."""
+        return self._served_by(self.supply)
+
+    def served_at(self, load: ReplicaLoad) -> Fraction:
+        """Like `served`, if every replica has this load, whatever its cluster has carried before."""
+        return self._served_by(replace(self.supply, load=load, proven={}))
+
+    def _served_by(self, supply: Supply) -> Fraction:
+        supply = replace(supply, ready=dict.fromkeys(self.shares, 0) | dict(self.ready))
+        # Pooled replicas serve like those of a single cluster.
+        return 1 - estimate(self.divisions or [{ClusterName(""): Fraction(1)}], [supply], {}).failing
 
     def starved(self, before: "Service | None" = None) -> dict[ClusterName, int]:
         """Return the clusters with too few replicas for their clients, each with the minimum that it needs.
@@ -90,17 +108,18 @@ class Service:
         With `before`, a cluster is listed only if it gets worse. A cluster that had no clients need not serve its new ones
         better than they were served before.
         """
-        found = {}
+        short, needed = {}, self.needed
+        needed_before = before.needed if before is not None else {}
         for name, least in self.least.items():
             if self.ready.get(name, 0) >= least:
                 continue
-            if before is not None and before.needed.get(name):
-                least = min(least, ceil(self.needed[name] * before.ready.get(name, 0) / before.needed[name]))
-            elif before is not None and before.needed:
-                least = min(least, max(1, ceil(MIN_READY_SHARE * self.needed[name] * before.served)))
+            if before is not None and needed_before.get(name):
+                least = min(least, ceil(needed[name] * before.ready.get(name, 0) / needed_before[name]))
+            elif before is not None and needed_before:
+                least = min(least, max(1, ceil(self.supply.load.utilisation * needed[name] * before.served)))
             if self.ready.get(name, 0) < least:
-                found[name] = least
-        return found
+                short[name] = least
+        return short
 
 
 def service(clients: Clients, need: Need, ready: Ready, *, floor: int) -> Service:
@@ -113,12 +132,12 @@ def service(clients: Clients, need: Need, ready: Ready, *, floor: int) -> Servic
 def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, floor: int) -> Service:
     """Like `service`, for the traffic `shares` that DNS will have after a change."""
     if not (need.follows_names and clients.known):
-        return Service(ready=ready, demand=need.demand, shares={}, needed={}, least={})
+        return Service(supply=_pool(need, need.demand, ready), demand=need.demand)
     at_rest, listed = clients.baseline_shares(need.resting), clients.listed
     reached = {name: count for name, count in ready.items() if name in shares}
     if need.each:
         demand = min(need.demand, max(need.resting.values(), default=0) * len(reached))
-        return Service(ready=reached, demand=demand, shares=shares, needed={}, least={})
+        return Service(supply=_pool(need, demand, reached), demand=demand, shares=shares)
     # A cluster that the policy no longer lists keeps its clients until it has left the names.
     with_clients = {*at_rest, *need.drained, *(name for name in shares if name not in listed)}
     idle = {name: count for name, count in need.resting.items() if name not in with_clients}
@@ -129,14 +148,28 @@ def service_at(clients: Clients, need: Need, ready: Ready, shares: Shares, *, fl
         need.demand - sum(idle.values()), min(need.demand, sum(need.resting.get(name, 0) for name in at_rest))
     )
     demand = min(max(demand, rest), rest * 100 // max(1, floor))
-    needed = {name: product(share, rest) for name, share in shares.items()} if rest else {}
-    least = {
-        name: min(
-            ceil(product(count, MIN_READY_SHARE)), ceil(_as_at_baseline(count, need, name, at_rest, rest))
-        )
-        for name, count in needed.items()
+    if not rest:
+        return Service(supply=_pool(need, demand, reached), demand=demand, shares=shares)
+    supply = Supply(
+        demand=Fraction(rest), load=need.load, ready=reached, proven=proven_replicas(need, at_rest)
+    )
+    return Service(supply=supply, demand=demand, shares=shares, divisions=clients.divisions(shares, at_rest))
+
+
+def _pool(need: Need, demand: int, ready: Ready) -> Supply:
+    return Supply(demand=Fraction(demand), load=need.load, ready=ready, pooled=True)
+
+
+def proven_replicas(need: Need, baseline_shares: Shares) -> dict[ClusterName, Fraction]:
+    """`Supply.proven`. If 2 replicas carry half of the clients in normal operation, 4 carry all, whatever the demand.
+
+    A baseline below the usual replicas has proved nothing yet: somebody may have scaled the cluster down too far.
+    """
+    return {
+        name: quotient(max(need.resting[name], need.usual.get(name, 0)), share)
+        for name, share in baseline_shares.items()
+        if share
     }
-    return Service(ready=reached, demand=demand, shares=shares, needed=needed, least=least)
 
 
 def replicas_for_shares(clients: Clients, need: Need) -> dict[ClusterName, int]:

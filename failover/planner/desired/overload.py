@@ -12,13 +12,13 @@ from failover.model.policy import Application, WorkloadRef
 from failover.model.ratios import product
 from failover.model.values import value_type
 from failover.model.verdict import SignalState
+from failover.planner.clients.estimate import Shares
 from failover.planner.clients.load import least_replicas, load_with
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import Ready, service
 from failover.planner.desired.names import has_current_inventory
 from failover.planner.desired.replica_drift import OverloadedCluster, baseline_reflects_load
 from failover.planner.fleet_view import FleetView
-from failover.planner.records.clients import Shares
 from failover.planner.target.target import Target, Targets
 
 

@@ -11,6 +11,7 @@ from failover.model.ids import ClusterName
 from failover.model.policy import Application, OnShortage
 from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.replica_load import ReplicaLoad
 from failover.planner.clients.served_shares import CLEARLY_WORSE
 from failover.planner.clients.service import service, service_at
 from failover.planner.desired.weak_standbys import weak_standbys
@@ -26,6 +27,8 @@ from failover.planner.placement.eligibility import (
 from failover.planner.placement.result import Move
 from failover.planner.records.record_changes import Traffic, plan_traffic
 from failover.planner.together.groups import published_in
+
+WITHOUT_HEADROOM = ReplicaLoad(utilisation=Fraction(1))
 
 
 def moved_traffic(
@@ -139,10 +142,10 @@ def _serves_more(
         if application.on_shortage is OnShortage.HOLD and not first.keeps(floor):
             return False
         ready_now = service(clients.after(one.changes), need, _ready_now(fleet, move), floor=floor)
-        if second.served == ready_now.served_without_headroom == 1:
-            gains.append(1 - second.served_without_headroom)
+        if second.served_at(need.load) == ready_now.served_at(WITHOUT_HEADROOM) == 1:
+            gains.append(1 - second.served_at(WITHOUT_HEADROOM))
         else:
-            gains.append(first.served - second.served)
+            gains.append(first.served_at(need.load) - second.served_at(need.load))
     return bool(gains) and min(gains) >= 0 and max(gains) >= CLEARLY_WORSE
 
 

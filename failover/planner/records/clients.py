@@ -21,7 +21,8 @@ from failover.model.record_families import client_parts, has_uneven_families
 from failover.model.records import RecordChange, RecordSet, RecordType
 from failover.model.values import replace
 from failover.model.zones import DNSName, Publish
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
+from failover.planner.clients.estimate import divisions_by_location
+from failover.planner.clients.replica_load import ASSUMED_UTILISATION
 
 Shares = dict[ClusterName, Fraction]
 ClusterWeights = dict[ClusterName, Exact]
@@ -77,6 +78,13 @@ class Clients:
                 for name, held in self.names.items()
             )
         return dict(found)
+
+    def divisions(
+        self, shares: Mapping[ClusterName, Fraction], baseline_shares: Mapping[ClusterName, Fraction]
+    ) -> Collection[Mapping[ClusterName, Fraction]]:
+        """The ways in which clients may really divide, given these `shares`. Only routing by location leaves that open."""
+        by_location = any(held.routing is Routing.LATENCY or held.by_place for held in self.names.values())
+        return divisions_by_location(shares, baseline_shares) if by_location else (shares,)
 
     def _observed_shares(self, baseline: Mapping[ClusterName, int]) -> Shares:
         """The shares add up to less than 1 if the provider sends more clients than usual to a record outside the fleet."""
@@ -182,7 +190,7 @@ class Clients:
         if held.steered or not (standbys := self.standbys.intersection(weights).difference(beside)):
             return weights
         # An unpublished standby that is too small for its share is a reserve: its replicas have no clients.
-        least = MIN_READY_SHARE * sum(baseline.get(one, 0) for one in weights) / sum(weights.values())
+        least = ASSUMED_UTILISATION * sum(baseline.get(one, 0) for one in weights) / sum(weights.values())
         idle = standbys - self._answered_weights(name, held).keys()
         return {
             one: weight

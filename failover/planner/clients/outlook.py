@@ -1,0 +1,149 @@
+"""Asks the estimate about one application: what its clients get now, and what they would get after a change."""
+
+from collections.abc import Collection, Mapping
+from dataclasses import field
+from fractions import Fraction
+
+from failover.model.ids import ClusterName
+from failover.model.policy import WorkloadRef
+from failover.model.values import replace, value_type
+from failover.planner.clients.estimate import Estimate, Shares, Supply, estimate
+from failover.planner.clients.replica_load import AFTER_OVERLOAD, LoadSource, ReplicaLoad
+from failover.planner.clients.service import Need, service
+from failover.planner.records.clients import Clients
+
+ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
+"""Ready replicas. A missing entry is unknown."""
+
+ROUNDING = Fraction(11, 10)
+"""Shares of clients and of replicas differ this much because replicas come whole."""
+
+
+@value_type
+class Outlook:
+    """The present facts about one application. `needs`: of its workloads, except single writers.
+
+    `errors`: the share of each cluster's requests that were measured to fail. `lost`: the clusters whose API server is down too,
+    which no overload explains. `strained`: those that answer slowly, or fail a few requests.
+    """
+
+    clients: Clients
+    needs: Mapping[WorkloadRef, Need]
+    ready: ReplicaCounts
+    errors: Mapping[ClusterName, Fraction] = field(default_factory=dict)
+    lost: Collection[ClusterName] = ()
+    strained: Collection[ClusterName] = ()
+
+    @property
+    def baseline(self) -> dict[ClusterName, int]:
+        """The baseline replicas of all workloads together. A cluster that was never read counts as having some."""
+        return {
+            cluster: sum(need.resting.get(cluster, 1) for need in self.needs.values()) if self.needs else 1
+            for cluster in self.clients.clusters
+        }
+
+    @property
+    def shares(self) -> Shares:
+        return self.clients.shares(self.baseline)
+
+    @property
+    def usual_shares(self) -> Shares:
+        return self.clients.baseline_shares(self.baseline)
+
+    def now(self) -> Estimate:
+        return self.with_shares(self.shares)
+
+    def with_shares(self, shares: Shares, ready: ReplicaCounts | None = None) -> Estimate:
+        """The estimate if DNS gave these shares. `ready`: the replicas by then, if not those of now.
+
+        A measured overload outweighs every other source of the load. Its errors are not the cluster's own: they end with it.
+        """
+        overloaded = self.overloaded()
+        errors = {cluster: share for cluster, share in self.errors.items() if cluster not in overloaded}
+        return self._estimate(
+            shares, self.ready if ready is None else ready, errors, AFTER_OVERLOAD if overloaded else None
+        )
+
+    def without(self, leaving: Collection[ClusterName]) -> Shares:
+        """The shares once these clusters have left DNS."""
+        return _scaled_to_one(
+            {cluster: share for cluster, share in self.shares.items() if cluster not in leaving}
+        )
+
+    def with_returned(self, returning: ClusterName, percent: int = 100) -> Shares:
+        """The shares once a cluster is back in DNS with this part of its usual weight."""
+        usual = self.usual_shares
+        weights = {cluster: usual.get(cluster, share) for cluster, share in self.shares.items()}
+        return _scaled_to_one(weights | {returning: usual.get(returning, Fraction()) * percent / 100})
+
+    def overloaded(self) -> frozenset[ClusterName]:
+        """The clusters that were measured to fail under other clusters' clients, without the replicas for them.
+
+        A failure is the cluster's own if another one is sure to bear as much for each replica, and shows no trouble.
+        """
+        shares, usual = self.shares, self.usual_shares
+        suspects = [
+            cluster
+            for cluster, share in shares.items()
+            if self.errors.get(cluster)
+            and cluster not in self.lost
+            and share > ROUNDING * usual.get(cluster, 0)
+        ]
+        if not suspects:
+            return frozenset()
+        # At a utilisation of 1, a load is the multiple of the usual one.
+        multiples = {
+            cluster: predicted.load
+            for cluster, predicted in self._estimate(shares, self.ready, {}, AFTER_OVERLOAD).clusters.items()
+            if predicted.load is not None and predicted.load != float("inf")
+        }
+        untroubled = [
+            multiple
+            for cluster, multiple in multiples.items()
+            if not self.errors.get(cluster) and cluster not in self.strained
+        ]
+        is_certain = len(self.clients.divisions(shares, usual)) == 1
+        borne = max(untroubled, default=0) if is_certain else 0
+        return frozenset(cluster for cluster in suspects if multiples.get(cluster, 0) > max(ROUNDING, borne))
+
+    def supplies(self, shares: Shares, ready: ReplicaCounts) -> list[Supply]:
+        """The workloads that limit what a cluster carries. They are the first of these groups that the application has:
+
+        1. Those that serve the clients of their own cluster, and whose lost replicas are replaced.
+        2. Those that run the same number in each cluster, if the policy states their load. Nothing adds to them, so no client
+           should wait for that on a guess.
+        3. All others, as pools: any of them may be the one that answers clients. One that runs nowhere is not.
+        """
+        divided, each, pools = list[Supply](), list[Supply](), list[Supply]()
+        gone = self.usual_shares.keys() - shares.keys()
+        for ref, need in self.needs.items():
+            counts = {cluster: count for (cluster, workload), count in ready.items() if workload == ref}
+            supply = replace(service(self.clients, need, {}, floor=100).supply, ref=ref, ready=counts)
+            if not supply.pooled:
+                divided.append(supply)
+            elif need.each:
+                if need.follows_names and need.load.source in (LoadSource.POLICY, LoadSource.REQUESTS):
+                    each.append(replace(supply, demand=Fraction(need.demand), pooled=False))
+            elif any(count for cluster, count in counts.items() if self.errors.get(cluster) != 1):
+                staying = {
+                    cluster: count
+                    for cluster, count in counts.items()
+                    if cluster not in gone and self.errors.get(cluster) != 1
+                }
+                pools.append(replace(supply, ready=staying))
+        return divided or each or pools
+
+    def _estimate(
+        self,
+        shares: Shares,
+        ready: ReplicaCounts,
+        errors: Mapping[ClusterName, Fraction],
+        load: ReplicaLoad | None,
+    ) -> Estimate:
+        supplies = [replace(supply, load=load or supply.load) for supply in self.supplies(shares, ready)]
+        return estimate(self.clients.divisions(shares, self.usual_shares), supplies, errors)
+
+
+def _scaled_to_one(weights: Shares) -> Shares:
+    total = sum(weights.values())
+    return {cluster: weight / total for cluster, weight in weights.items() if weight}
