@@ -14,8 +14,8 @@ from failover.model.policy import Mode, TrafficOrder
 from failover.model.service import ServiceReader, failures_for
 from failover.model.timing import Timing
 from failover.policy import load
-from tests.outages.shape import CLUSTERS, Shape, evenly
-from tests.outages.world import OutageWorld
+from tests.outages.shape import CLUSTERS, Shape
+from tests.outages.world import PACES, OutageWorld
 from tests.policy.test_broken_input import POLICIES
 from tests.support.adaptive_fleet import adaptive, an_adaptive_fleet
 
@@ -44,18 +44,17 @@ def watch(
 ) -> Timeline:
     async def story() -> Timeline:
         shape = Shape.model_validate({"faults": faults, "probe": probe})
-        world, seen = OutageWorld(shape, seed=seed, five_vantages=False, real_pace=real_pace), Timeline()
+        world, seen = OutageWorld(shape, seed=seed, pace=PACES["real" if real_pace else "usual"]), Timeline()
         policy = world.full_policy
         shop = replace(policy.applications[0], traffic=TrafficOrder.ADAPTIVE, mode=Mode.RECOMMEND)
         fleet = replace(policy.fleet, timing=replace(policy.fleet.timing, suspend_after_s=confirm_s))
         world.full_policy = replace(policy, applications=(shop,), fleet=fleet)
         world.enforce_policy(world.full_policy)
-        world.send_clients(evenly(CLUSTERS))
         world.boot()
         world.start_vantages()
         await wait_until_healthy(world)
         for second in range(seconds):
-            world.switch_faults(second)
+            world.play_second(second)
             for region, cluster in CLUSTERS.items() if (leader := world.leader()) else ():
                 context = leader.context
                 value = context.services.of(shop.name, cluster)

@@ -1,23 +1,22 @@
-"""Plays one shape in virtual time, and records failed requests, pages and DNS answers."""
+"""Plays one shape against the controller in virtual time, and records failed requests, overloads, pages and DNS answers."""
 
 import asyncio
 from collections import Counter
 from dataclasses import dataclass, field
+from math import inf
 
-from failover.lab.simulation.fleet import PAGER, WEB
-from failover.lab.simulation.load_effects import CollapsingPods
-from failover.lab.simulation.lost_requests import Resolvers, answered_shares
-from failover.lab.simulation.timely_conditions import evaluate_in_time
-from failover.lab.simulation.waiting import wait_until_healthy
+from failover.lab.simulation.fleet import PAGER
 from failover.model.notifier import MessageEvent
 from failover.model.policy import TrafficOrder
 from tests.support.page_rules import PagerEvent
 
-from .shape import CLUSTERS, TTL_S, Clients, Shape, evenly
-from .world import OutageWorld
+from .physics import Answer
+from .shape import BEFORE_PODS, IN_PODS, ROLLING, Shape
+from .world import PACES, OutageWorld
+from .yardsticks import do_nothing
 
-CALM_S, PERSON_S = 30, 300
-STATUS_TOLD_AT = (280, 580)
+PERSON_S, QUIET_S = 300, 30
+STATUS_TOLD_AT, LOADS_TOLD_EVERY_S = (280, 580), 20
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -25,9 +24,13 @@ class Options:
     seed: int = 1
     traffic: TrafficOrder = TrafficOrder.ADAPTIVE
     five_vantages: bool = False
-    real_pace: bool = False
+    pace: str = "usual"
     person: bool = False
     log: bool = False
+
+    @property
+    def pages_count(self) -> bool:
+        return self.pace != "quick"
 
 
 @dataclass(slots=True)
@@ -35,18 +38,30 @@ class Result:
     began: float
     """The world's time when the outage began. All other times are seconds since then."""
     lost: float = 0.0
-    moved_at: int | None = None
-    answers: list[tuple[int, set[str | None]]] = field(default_factory=list)
-    """The regions in DNS after each change."""
+    failing_at_end: float = 0.0
+    answers: list[tuple[int, str, Answer]] = field(default_factory=list)
+    """Each change of DNS, with its time and application."""
     pages: list[int] = field(default_factory=list)
     pager: list[PagerEvent] = field(default_factory=list)
     hurt: list[int] = field(default_factory=list)
     """The seconds in which at least 1 % of the requests failed."""
     failing: list[tuple[int, int]] = field(default_factory=list)
     """From when until when the leader saw clients fail that were not moved."""
+    overloads: list[float] = field(default_factory=list)
+    """For each played second, the largest share of a cluster's requests that failed for lack of capacity."""
     words: Counter[str] = field(default_factory=Counter)
     """The first word of `status` in each second in which at least 1 % of the requests failed."""
     told: list[tuple[float, str]] = field(default_factory=list)
+    defects: list[str] = field(default_factory=list)
+
+    @property
+    def moved_at(self) -> int | None:
+        return self.answers[0][0] if self.answers else None
+
+    @property
+    def changes(self) -> int:
+        """The DNS changes of the application that had the most."""
+        return max(Counter(application for _, application, _ in self.answers).values(), default=0)
 
 
 async def person(world: OutageWorld, result: Result) -> None:
@@ -70,38 +85,49 @@ async def play(shape: Shape, options: Options) -> Result:
     world = OutageWorld(
         shape,
         seed=options.seed,
+        pace=PACES[options.pace],
         five_vantages=options.five_vantages,
-        real_pace=options.real_pace,
         traffic=options.traffic,
     )
-    world.send_clients(evenly(CLUSTERS))
-    world.boot()
-    world.start_vantages()
-    world.background_tasks.append(asyncio.ensure_future(evaluate_in_time(world)))
-    await wait_until_healthy(world)
-    await world.clock.sleep(CALM_S)
+    await world.start()
+    status = world.status_text()
     if world.status_word() != "OK" or world.receivers.pages(PAGER):
-        raise RuntimeError(f"the fleet is not calm before the outage: {world.status_text()}")
+        raise RuntimeError(f"the fleet is not calm before the outage: {status}")
     result = Result(began=world.mono)
     if options.person:
         world.background_tasks.append(asyncio.ensure_future(person(world, result)))
-    await _count_requests(world, shape, result)
-    for one in world.receivers.received:
-        if one.notifier == PAGER:
-            result.pages += [round(one.at - result.began)] * one.notified
-            if one.notified or one.message.event is MessageEvent.RESOLVED:
-                sent = PagerEvent(
-                    one.at - result.began, one.message.event.value, one.message.key.split("/", 2)[2]
-                )
-                result.pager.append(sent)
-                text = " ".join((f"{one.message.title}.", *one.message.details, *one.message.commands))
-                result.told.append((sent.at, f"pager: {sent.event} {sent.key}: {text}"))
+    recorder = _Recorder(world, result)
+    has_settled = _Served(world) if options.pages_count else _Quiet(world, result)
+    for second in range(shape.played_s):
+        recorder.record(second, world.play_second(second))
+        await world.clock.sleep(1)
+        if has_settled(second):
+            result.told.append((second, "settled: the controllers stop"))
+            break
+    _record_pages(world, result)
     if options.log:
         result.told += [(float(line[:10]) - result.began, f"log:{line[10:]}") for line in world.lines]
-    await world.stop()
-    for task in world.background_tasks:
-        task.cancel()
+    result.defects = list(world.defects)
+    answers = world.answers()
+    await world.end()
+    for later in range(second + 1, shape.seconds):  # DNS stays as it is, while pods and autoscalers go on
+        result.failing_at_end = world.physics.step(later, answers)
+        if later < shape.played_s:
+            recorder.record_overload()
+        await world.clock.sleep(1)
+    result.lost = world.physics.lost
     return result
+
+
+def _record_pages(world: OutageWorld, result: Result) -> None:
+    for delivery in world.receivers.received:
+        message, at = delivery.message, delivery.at - result.began
+        if delivery.notifier == PAGER and (delivery.notified or message.event is MessageEvent.RESOLVED):
+            result.pages += [round(at)] * delivery.notified
+            sent = PagerEvent(at, message.event.value, message.key.split("/", 2)[2])
+            result.pager.append(sent)
+            text = " ".join((f"{message.title}.", *message.details, *message.commands))
+            result.told.append((at, f"pager: {sent.event} {sent.key}: {text}"))
 
 
 def _fails_unmoved(world: OutageWorld) -> bool:
@@ -111,37 +137,110 @@ def _fails_unmoved(world: OutageWorld) -> bool:
     )
 
 
-async def _count_requests(world: OutageWorld, shape: Shape, result: Result) -> None:
-    """Play the faults second by second. After the played minutes, DNS and replicas stay as they are."""
-    resolvers, before, served_s = Resolvers[str | None](TTL_S), evenly(CLUSTERS), 0
-    pods = CollapsingPods()
-    for at in range(shape.played_s):
-        world.switch_faults(at)
-        answer: Clients = {
-            name and world.region_of(name): part for name, part in answered_shares(world, "shop").items()
-        }
-        if any(abs(answer.get(one, 0) - before.get(one, 0)) > 0.01 for one in CLUSTERS):
-            result.moved_at, before = result.moved_at or at, answer
-            result.answers.append((at, set(answer)))
-            result.told.append((at, f"DNS: {', '.join(map(str, answer))}"))
-        clients = resolvers.ask(answer)
-        world.send_clients(clients)
-        ready = {one: world.ready(name, WEB) for one, name in CLUSTERS.items()}
-        lost = shape.lost(at, clients, ready, pods)
-        result.lost += lost
+class _Recorder:
+    """Writes each second into the result."""
+
+    def __init__(self, world: OutageWorld, result: Result) -> None:
+        self._world, self._result = world, result
+        self._answers = world.answers()
+        self._last_told: dict[object, str] = {}
+
+    def record(self, second: int, lost: float) -> None:
+        world, result = self._world, self._result
+        result.failing_at_end = lost
+        self.record_overload()
+        self._record_answers(second)
         if lost >= 0.01:
             result.words[world.status_word()] += 1
-            result.hurt.append(at)
+            result.hurt.append(second)
         if _fails_unmoved(world):
-            goes_on = result.failing and result.failing[-1][1] == at - 1
-            result.failing.append((result.failing.pop()[0] if goes_on else at, at))
-        if at in STATUS_TOLD_AT:
-            result.told.append((at, f"{lost:.0%} fail. {world.status_text()}"))
-        alive = {one for one in CLUSTERS if not shape.share(at, one, ("dead",))}
-        served_s = served_s + 1 if lost < 1e-9 and set(answer) == alive and shape.is_settled(at) else 0
-        if served_s > TTL_S:
-            break
-        await world.clock.sleep(1)
-    result.lost += sum(
-        shape.lost(later, resolvers.ask(answer), ready, pods) for later in range(at + 1, shape.seconds)
-    )
+            goes_on = result.failing and result.failing[-1][1] == second - 1
+            result.failing.append((result.failing.pop()[0] if goes_on else second, second))
+        if second in STATUS_TOLD_AT:
+            result.told.append((second, f"{lost:.0%} fail. {world.status_text()}"))
+        if second % LOADS_TOLD_EVERY_S == 0:
+            loads = (
+                f"{place.region} load {place.load:.1f}, ready {world.physics.ready(place)}, fails {place.failing:.0%}"
+                for place in world.physics.places.values()
+                if place.application == "shop"
+            )
+            self._tell_if_new(second, "loads", "; ".join(loads))
+        if leader := world.leader():
+            for (application, cluster), wait in leader.context.suspension_waits.items():
+                self._tell_if_new(
+                    second, (application, cluster), f"{application} in {cluster} waits: {wait.sentence}"
+                )
+
+    def record_overload(self) -> None:
+        self._result.overloads.append(max(place.overload for place in self._world.physics.places.values()))
+
+    def _record_answers(self, second: int) -> None:
+        fleet, before, self._answers = self._world.physics.fleet, self._answers, self._world.answers()
+        for application, answer in self._answers.items():
+            if answer != before[application]:
+                self._result.answers.append((second, application, answer))
+                weighted = [f"{region} {share:.0%}" for region, share in answer.items()]
+                regions = ", ".join(weighted if fleet.routing == "weighted" else answer)
+                title = "DNS" if fleet.applications == 1 else f"DNS of {application}"
+                self._result.told.append((second, f"{title}: {regions}"))
+
+    def _tell_if_new(self, second: int, topic: object, text: str) -> None:
+        if self._last_told.get(topic) != text:
+            self._last_told[topic] = text
+            self._result.told.append((second, text))
+
+
+class _Served:
+    """Whether a play in the default fleet may end early: its faults are over, and every client was served for a TTL.
+
+    A region may stay dead. A shape with its own fleet is played to its end.
+    """
+
+    def __init__(self, world: OutageWorld) -> None:
+        self._world, self._served_s = world, 0
+        shape = world.physics.shape
+        self._faults_end = inf if shape.own_fleet else 0.0
+        for fault in shape.faults:
+            stays_dead = fault.kind == "dead" and fault.until is None and fault.every is None
+            self._faults_end = max(self._faults_end, fault.begins if stays_dead else shape.end_of(fault))
+
+    def __call__(self, second: int) -> bool:
+        physics = self._world.physics
+        alive = {region for region in physics.clusters if not physics.shape.share(second, region, ("dead",))}
+        served = (
+            second > self._faults_end
+            and all(place.load * place.failing < 1e-9 for place in physics.places.values())
+            and all(set(answer) == alive for answer in self._world.answers().values())
+        )
+        self._served_s = self._served_s + 1 if served else 0
+        return self._served_s > physics.fleet.ttl
+
+
+class _Quiet:
+    """Whether a play at the quick pace may end early: the controller has had nothing to react to for QUIET_S.
+
+    That is: no fault will begin or end, the last DNS change has reached the clients, no published cluster fails, and no
+    healthy cluster waits for its clients.
+    """
+
+    def __init__(self, world: OutageWorld, result: Result) -> None:
+        self._world, self._result, self._busy_until = world, result, 0.0
+        shape = world.physics.shape
+        harmless = all(fault.kind != "false-alarm" for fault in shape.faults) and do_nothing(shape) < 1e-9
+        for fault in () if harmless else shape.faults:
+            keeps_changing = fault.every is not None or fault.kind in ROLLING
+            self._busy_until = max(self._busy_until, inf if keeps_changing else fault.until or fault.begins)
+
+    def __call__(self, second: int) -> bool:
+        physics, answers = self._world.physics, self._world.answers()
+        for (application, region), place in physics.places.items():
+            if region in answers[application]:
+                busy = place.failing > 0
+            else:
+                broken = physics.shape.share(second, region, (*BEFORE_PODS, *IN_PODS), application)
+                busy = physics.fleet.shares[region] > 0 and not broken
+            if busy:
+                self._busy_until = max(self._busy_until, second)
+        if self._result.answers:
+            self._busy_until = max(self._busy_until, self._result.answers[-1][0] + physics.fleet.ttl)
+        return second > self._busy_until + QUIET_S

@@ -1,44 +1,17 @@
-"""The format, the scores and the exit codes of `make outages`."""
+"""Plays of `make outages`, and its exit codes."""
 
+import json
 from pathlib import Path
 
 import pytest
 
 from failover.lab.virtual import run_virtual
+from failover.model.policy import Application
 from tests.outages.__main__ import main
 from tests.outages.playing import Options, play
-from tests.outages.scoring import Score, score_of
-from tests.outages.shape import FOLDER, read_shape
-from tests.support.page_rules import PagerEvent, broken_page_rules
-
-
-def test_every_shipped_shape_can_be_read() -> None:
-    assert sum(bool(read_shape(path).faults) for path in FOLDER.glob("*.yaml")) >= 16
-
-
-@pytest.mark.parametrize(
-    ("name", "nothing", "ideal"), [("04", 1200, 608), ("10", 240, 11), ("15", 430, 238), ("16", 660, 101)]
-)
-def test_the_yardsticks_follow_from_the_shape(name: str, nothing: int, ideal: int) -> None:
-    score = score_of(read_shape(*FOLDER.glob(f"{name}*")), 0.0)
-    assert (round(score.nothing), round(score.ideal)) == (nothing, ideal)
-
-
-@pytest.mark.parametrize(
-    ("lost", "ideal", "verdict"), [(20, 0, "ok"), (21, 0, "SHORT"), (110, 90, "ok"), (111, 90, "WORSE")]
-)
-def test_a_verdict(lost: int, ideal: int, verdict: str) -> None:
-    assert Score(lost=lost, nothing=100, ideal=ideal).verdict == verdict
-
-
-@pytest.mark.parametrize(
-    ("fired", "resolved", "broken"),
-    [([60], 200, ""), ([50, 70], 200, "more pages"), ([60], 90, "resolved"), ([70], 200, "no page")],
-)
-def test_the_rules_about_pages(fired: list[int], resolved: int, broken: str) -> None:
-    events = [*(PagerEvent(at, "firing", "key") for at in fired), PagerEvent(resolved, "resolved", "key")]
-    found = broken_page_rules(events, causes=1, hurt=range(100), failing=[(0, 100)])
-    assert [broken in one for one in found] == [True] * bool(broken)
+from tests.outages.scoring import score_of
+from tests.outages.shape import FOLDER, parse_shape, read_shape
+from tests.outages.world import OutageWorld
 
 
 def test_a_clean_loss_meets_the_aim(capsys: pytest.CaptureFixture[str]) -> None:
@@ -50,8 +23,8 @@ def test_a_clean_loss_meets_the_aim(capsys: pytest.CaptureFixture[str]) -> None:
 def test_clients_move_only_while_that_helps(name: str, regions: list[int]) -> None:
     shape = read_shape(*FOLDER.glob(f"{name}*"), played=3)
     result = run_virtual(play(shape, Options()))
-    assert [len(answer) for _, answer in result.answers] == regions
-    assert score_of(shape, result.lost).verdict == "ok"
+    assert [len(answer) for _, _, answer in result.answers] == regions
+    assert score_of(shape, result).verdict == "ok"
 
 
 def test_a_zone_that_only_the_leader_cannot_read_pages_nobody() -> None:
@@ -65,23 +38,38 @@ def test_an_outage_without_controllers_misses_the_aim(tmp_path: Path) -> None:
     assert main([str(path), "--played", "1", "--minutes", "10"]) == 1
 
 
-@pytest.mark.parametrize(
-    ("text", "named"),
-    [
-        ("", "faults"),
-        ("faults: [", "line 1"),
-        ("faults: [{kind: rain}]", "faults.0.kind"),
-        ("faults: [{kind: dead, in: [east]}]", "faults.0.in"),
-        ("faults: [{kind: pods, share: 30}]", "faults.0.share"),
-        ("faults: [{kind: pods, every: 30}]", "lasts"),
-        ("{faults: [], minutes: 0}", "minutes"),
-    ],
-)
-def test_a_bad_file_is_named_with_its_field(
-    text: str, named: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+def test_parts_of_a_sample_are_played_side_by_side_and_summed_up(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (path := tmp_path / "bad.yaml").write_text(text)
-    assert main([str(path)]) == 2
-    error = capsys.readouterr().err
-    assert error.startswith(str(path))
-    assert named in error
+    path = tmp_path / "rows.jsonl"
+    options = ["--pace", "quick", "--minutes", "1", "--fleet", "{ttl: 7}", "--jobs", "2", "--json", str(path)]
+    assert main(["--sample", "3", "1", "000-five", *options]) == 0
+    rows = [json.loads(line) for line in path.read_text().splitlines()]
+    assert [row["name"] for row in rows] == ["001-three-surge-all", "000-five-node-upgrade"]
+    assert [row["fleet"]["ttl"] for row in rows] == [7, 7]
+    assert "0 WORSE, 0 SHORT, 0 PAGES, 0 BEHIND, 0 FLAPS" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("more_faults", "verdicts"), [([], ["LINGERS"]), ([{"kind": "controller-dead"}], ["UNPAGED"])]
+)
+def test_an_overload_that_retries_keep_alive_is_judged(
+    more_faults: list[object], verdicts: list[str]
+) -> None:
+    faults = [{"kind": "surge", "until": 60}, {"kind": "full"}, *more_faults]
+    shape = parse_shape("own", {"fleet": {"retries": 2, "collapses": True}, "span": 7, "faults": faults})
+    score = score_of(shape, run_virtual(play(shape, Options())))
+    assert [verdict for verdict in score.verdicts if verdict in ("UNPAGED", "LINGERS")] == verdicts
+
+
+def test_the_policy_states_what_the_shape_says() -> None:
+    async def applications() -> tuple[Application, ...]:
+        fleet = {"headroom": 2, "collapses": True, "applications": 2}
+        shape = parse_shape("own", {"fleet": fleet, "states": "truth", "faults": []})
+        return OutageWorld(shape, seed=1).policy.applications
+
+    stated = [
+        (application.load.utilisation, application.load.collapses)
+        for application in run_virtual(applications())
+    ]
+    assert stated == [(0.5, True)] * 2

@@ -31,18 +31,18 @@ from failover.status.times import seconds_of
 from failover.store.address_runs import address_entries_near
 from failover.store.status_reading import entries_in
 from failover.telemetry.state_gauges import StateGauges
-from tests.outages.shape import CLUSTERS, Shape, evenly
+from tests.outages.shape import CLUSTERS, Shape
 from tests.outages.world import OutageWorld
 
 WEST = CLUSTERS["west"]
 
 
 class Outage:
-    """One fault, by default in the west. Clients follow DNS at once."""
+    """One fault, by default in the west."""
 
     def __init__(self, fault: dict[str, Any], probe: str, shop: dict[str, Any]) -> None:
         shape = Shape.model_validate({"faults": [{"in": ["west"], **fault}], "probe": probe})
-        self.world, self.second = OutageWorld(shape, seed=1, five_vantages=False, real_pace=False), 0
+        self.world, self.second = OutageWorld(shape, seed=1), 0
         policy = self.world.full_policy
         self.shop = replace(policy.applications[0], **{"traffic": TrafficOrder.ADAPTIVE, **shop})
         self.world.full_policy = replace(policy, applications=(self.shop,))
@@ -70,8 +70,7 @@ class Outage:
         deadline = self.second + seconds
         while not holds():
             assert self.second < deadline, self.world.status_text()
-            self.world.switch_faults(self.second)
-            self.world.send_clients(evenly(self.in_dns()))
+            self.world.play_second(self.second)
             await self.world.clock.sleep(1)
             self.second += 1
 
@@ -81,7 +80,6 @@ def play(
 ) -> None:
     async def whole() -> None:
         outage = Outage(fault, probe, shop)
-        outage.world.send_clients(evenly(CLUSTERS))
         outage.world.boot()
         outage.world.start_vantages()
         await wait_until_healthy(outage.world)
