@@ -30,7 +30,12 @@ from failover.planner.desired.served_release import with_release_note
 from failover.planner.failback.at_once import plan_return_at_once
 from failover.planner.failback.shared_capacity import plan_failbacks
 from failover.planner.fleet_view import FleetView, view_fleet
-from failover.planner.moves.client_shares import with_client_minimums, with_misplaced_replicas
+from failover.planner.moves.client_shares import (
+    Requests,
+    with_client_minimums,
+    with_misplaced_replicas,
+    with_replicas_for_peaks,
+)
 from failover.planner.moves.connections import with_connection_drain
 from failover.planner.moves.failing_source import (
     moves_only_clients,
@@ -229,11 +234,16 @@ def _place_for_clients(
 ) -> tuple[JointPlacement, dict[ApplicationName, ApplicationSteps]]:
     """Places by the policy's weights. If a cluster then has too few replicas for its clients, places again with that minimum."""
 
-    def place(cases: Cases) -> tuple[JointPlacement, dict[ApplicationName, ApplicationSteps]]:
-        asked, placed = place_together(fleet, cases, free, targets)
-        return placed, {
+    def relocate(asked: Requests, placed: JointPlacement) -> dict[ApplicationName, ApplicationSteps]:
+        return {
             one.name: plan_relocation(fleet, one, asked[one.name], placed, targets) for one in applications
         }
+
+    def place(cases: Cases) -> tuple[JointPlacement, dict[ApplicationName, ApplicationSteps]]:
+        asked, placed = place_together(fleet, cases, free, targets)
+        parts = relocate(asked, placed)
+        raised, placed = with_replicas_for_peaks(fleet, asked, placed, parts, free, targets)
+        return placed, parts if raised == asked else relocate(raised, placed)
 
     asked = {one.name: cases[one.name] for one in applications}
     placed, parts = place(asked)

@@ -1,20 +1,153 @@
 """Puts replacement replicas where DNS sends the clients after a loss.
 
-Each cluster gets what its share of the clients needs. If the policy prefers some clusters, the others get two thirds of that.
+Each cluster gets what its share of the clients needs. If the policy prefers some clusters, the others get the fewest replicas
+that carry their share.
 """
 
-from failover.model.ids import ClusterName
+from collections.abc import Collection, Iterator, Mapping
+from math import ceil, inf
+
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.inventory import WorkloadState
 from failover.model.plan import RunKind
-from failover.model.policy import Strategy, TrafficOrder
-from failover.model.values import replace
+from failover.model.policy import PlacementRule, Strategy, TrafficOrder
+from failover.model.values import replace, value_type
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.service import replicas_for_shares, service
+from failover.planner.clients.service import Need, replicas_for_shares, service, service_at
 from failover.planner.fleet_view import FleetView
-from failover.planner.moves.losses import Eligibility, PlacementRequest, candidates
+from failover.planner.moves.losses import Eligibility, PlacementRequest, candidates, replica_requests
+from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.eligibility import last_resorts
+from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.presence import Presence, presence_in
+from failover.planner.records.clients import Clients
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.together.groups import published_in
+
+Requests = dict[ApplicationName, tuple[PlacementRequest, ...]]
+
+
+def replicas_for_peaks(
+    clients: Clients, need: Need, leaving: Collection[ClusterName] = ()
+) -> dict[ClusterName, int]:
+    """The replicas for the most clients that each cluster may get once others have left. Empty if DNS fixes the shares.
+
+    Under latency or geographic records, any one neighbour may get all clients of an absent cluster. For example, three
+    clusters run 12 replicas each, at a cautious utilisation of 5/6. If one leaves, each of the others may get 2/3 of the
+    clients, and needs 2/3 * 36 * 5/6 = 20 replicas. That adds 16 replicas, although only 12 were lost.
+    """
+    staying = {name: share for name, share in clients.shares(need.resting).items() if name not in leaving}
+    cautious = replace(need, load=replace(need.load, utilisation=need.load.cautious_utilisation))
+    after = service_at(clients, cautious, {}, staying, floor=100)
+    return after.least if len(after.divisions) > 1 else {}
+
+
+def with_replicas_for_peaks(
+    fleet: FleetView,
+    requests: Requests,
+    placed: JointPlacement,
+    parts: Mapping[ApplicationName, ApplicationSteps],
+    free: FreeCapacity,
+    targets: Eligibility,
+) -> tuple[Requests, JointPlacement]:
+    """Raises each cluster to its `replicas_for_peaks`, tier by tier.
+
+    These replicas may never be needed. So they get only the capacity that all lost replicas have left, and nothing is shed
+    for them.
+    """
+    cases = {case.key: case for own in requests.values() for case in own}
+    # Where replicas are shed, or shed ones start again, no capacity is left.
+    full = {row.cluster for rows in placed.sheds.values() for row in rows}
+    full |= {name for rows in placed.placed_elsewhere.values() for _, name, _ in rows}
+    shortfalls: list[_Shortfall] = []
+    for case in sorted(cases.values(), key=lambda case: case.application.tier):
+        if peaks := _peaks_after(fleet, case, parts[case.application.name]):
+            open_peaks = {name: peak for name, peak in peaks.items() if name not in full}
+            shortfalls += _shortfalls(fleet, case, open_peaks, placed, free, targets)
+    if not shortfalls:
+        return requests, placed
+
+    savepoint, totals = free.savepoint(), dict(placed.totals)
+    for case in cases.values():
+        for name, (_, state) in case.candidates.items():
+            _take(free, case, name, state, totals.get(case.key, {}).get(name, 0) - state.wanted)
+    for short in shortfalls:
+        case, name = cases[short.key], short.rule.cluster
+        if added := _take(free, case, name, short.state, short.missing, short.headroom):
+            totals[case.key] = {**totals.get(case.key, {}), name: short.planned + added}
+            cases[case.key] = replace(
+                case,
+                candidates={name: (short.rule, short.state), **case.candidates},
+                for_peaks={**case.for_peaks, name: added},
+            )
+    free.rollback(savepoint)
+    requests = {name: tuple(cases[case.key] for case in own) for name, own in requests.items()}
+    return requests, replace(placed, totals=totals)
+
+
+@value_type
+class _Shortfall:
+    """A workload that is `planned` below its peak in one cluster. `headroom`: the places that plans leave unused there."""
+
+    key: str
+    rule: PlacementRule
+    state: WorkloadState
+    planned: int
+    missing: int
+    headroom: int
+
+
+def _shortfalls(
+    fleet: FleetView,
+    case: PlacementRequest,
+    peaks: Mapping[ClusterName, int],
+    placed: JointPlacement,
+    free: FreeCapacity,
+    targets: Eligibility,
+) -> Iterator[_Shortfall]:
+    closed = _scaled_clusters(fleet, case).union(case.stuck, case.without_traffic)
+    for name, (rule, state) in candidates(fleet, case.application, case.workload, targets, {}).items():
+        planned = max(state.wanted, placed.totals.get(case.key, {}).get(name, 0))
+        goal = min(peaks.get(name, 0), inf if rule.max_replicas is None else rule.max_replicas)
+        # A cluster without replicas may lack the application's other workloads too.
+        if name not in closed and rule.weight and 0 < planned < goal:
+            places = free.places(name, replica_requests(case.workload, state), state.scheduling)
+            yield _Shortfall(
+                key=case.key,
+                rule=rule,
+                state=state,
+                planned=planned,
+                missing=int(goal) - planned,
+                headroom=ceil(places * fleet.policy.fleet.headroom_percent / 100),
+            )
+
+
+def _peaks_after(fleet: FleetView, case: PlacementRequest, part: ApplicationSteps) -> dict[ClusterName, int]:
+    """The `replicas_for_peaks` after the part's DNS changes. A part that was refused for too few replicas has none yet."""
+    application, plan = case.application, part.plan
+    if case.single or not application.dns:
+        return {}
+    clients = clients_in(fleet, application)
+    if not clients.by_location:
+        return {}
+    clients = clients.after(zip(plan.record_zones, plan.records, strict=True))
+    need = need_of(fleet, application, case.workload, case.loss.demand)
+    return replicas_for_peaks(clients, need, fleet.sources)
+
+
+def _take(
+    free: FreeCapacity,
+    case: PlacementRequest,
+    cluster: ClusterName,
+    state: WorkloadState,
+    replicas: int,
+    headroom: int = 0,
+) -> int:
+    """Reserves capacity for as many of these replicas as fit, and returns that number."""
+    requests = replica_requests(case.workload, state)
+    fits = max(0, min(replicas, free.places(cluster, requests, state.scheduling) - headroom))
+    free.take(cluster, requests, fits, state.scheduling)
+    return fits
 
 
 def with_client_minimums(

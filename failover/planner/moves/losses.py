@@ -83,6 +83,8 @@ class PlacementRequest:
     """With `each`: the replicas that are lost with the sources and are not replaced."""
     for_clients: frozenset[ClusterName] = frozenset()
     """Candidates whose minimum is what their share of the clients needs."""
+    for_peaks: Mapping[ClusterName, int] = field(default_factory=dict)
+    """The replicas that candidates get beyond the lost ones, because each may get all clients of the sources."""
 
     def with_minimums(self, least: Mapping[ClusterName, int]) -> "PlacementRequest":
         """Return a copy in which each cluster gets at least its count in `least`, as far as its maximum allows."""

@@ -57,7 +57,7 @@ def only_additions(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps
         replace(row, after=max(row.before, ends.get((row.cluster, row.workload), row.before)))
         for row in part.plan.placements
     )
-    replaced = sum(row.after - row.before for row in placements)
+    replaced = min(part.plan.replaced, sum(row.after - row.before for row in placements))
     plan = replace(
         part.plan,
         placements=placements,

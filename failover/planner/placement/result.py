@@ -69,12 +69,14 @@ class Move:
     """Lost replicas beyond `loss` whose spare replacements this plan stops for another application."""
     capacity_lost: int = 0
     """Copied from `PlacementRequest.capacity_lost`."""
+    for_peaks: int = 0
+    """The added replicas that replace none: see `PlacementRequest.for_peaks`."""
     served: Service | None = None
     """How well the replicas serve clients after the DNS changes; None if no DNS record changes."""
 
     @property
     def replaced(self) -> int:
-        return sum(addition.added for addition in self.additions)
+        return sum(addition.added for addition in self.additions) - self.for_peaks
 
     @property
     def unplaced(self) -> int:
@@ -135,6 +137,7 @@ def move_of(fleet: FleetView, case: PlacementRequest, placed: JointPlacement, ta
         least=case.least,
         bound=case.bound,
         capacity_lost=case.capacity_lost,
+        for_peaks=sum(case.for_peaks.values()),
     )
     uses_spares = fleet.spares and not case.single and fleet.request.run_kind is not RunKind.PREPARATION
     return _with_spares(fleet, case, move, placed) if uses_spares else move
@@ -336,6 +339,9 @@ def _explain_count(
             "single-writer",
             "",
         )
+    if rule.cluster in case.for_peaks:
+        cause = "DNS sends clients to the nearest cluster, so this cluster may get all clients that move"
+        return f"keeps {state.wanted}, takes {after - state.wanted}: {cause}", "clients", ""
     if placed.solution is None or (after == state.wanted and case.key not in placed.totals):
         # It lost nothing, or no cluster may take it, so the engine did not place it.
         return f"keeps {state.wanted}", "", ""

@@ -79,12 +79,16 @@ class Clients:
             )
         return dict(found)
 
+    @property
+    def by_location(self) -> bool:
+        """Whether a name sends each client to the nearest cluster, or to that of its country."""
+        return any(held.routing is Routing.LATENCY or held.by_place for held in self.names.values())
+
     def divisions(
         self, shares: Mapping[ClusterName, Fraction], baseline_shares: Mapping[ClusterName, Fraction]
     ) -> Collection[Mapping[ClusterName, Fraction]]:
         """The ways in which clients may really divide, given these `shares`. Only routing by location leaves that open."""
-        by_location = any(held.routing is Routing.LATENCY or held.by_place for held in self.names.values())
-        return divisions_by_location(shares, baseline_shares) if by_location else (shares,)
+        return divisions_by_location(shares, baseline_shares) if self.by_location else (shares,)
 
     def _observed_shares(self, baseline: Mapping[ClusterName, int]) -> Shares:
         """The shares add up to less than 1 if the provider sends more clients than usual to a record outside the fleet."""

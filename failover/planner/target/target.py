@@ -18,10 +18,11 @@ from failover.model.values import replace
 from failover.planner.clients.delisted import delisted_clusters, exceeds_maximums, takeover_replicas
 from failover.planner.clients.floor import floor_replicas
 from failover.planner.clients.minimums import raise_to_minimums, usual_minimums
-from failover.planner.clients.needs import clients_in
+from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.desired.names import has_current_inventory
 from failover.planner.fleet_view import FleetView
+from failover.planner.moves.client_shares import replicas_for_peaks
 from failover.planner.moves.losses import candidates, is_single_writer
 from failover.planner.moves.stuck import replicas_in, stuck_in, without_a_node
 from failover.planner.presence import Presence, presence_in
@@ -286,6 +287,9 @@ def remove_replacements(
     weights = client_weights(fleet, application, target)
     kept = Counter(takeover_of(fleet, application, target, reached))
     kept |= Counter(usual_minimums(fleet, application, target.workload, rows.resting))
+    if target.has_absent_baseline:
+        need = need_of(fleet, application, target.workload)
+        kept |= Counter(replicas_for_peaks(clients_in(fleet, application), need, target.absent))
     excess = _empty_extra_clusters(target, [name for name in raised if name not in kept], excess, reached)
     _remove_replicas(target, raised, excess, weights, kept)
     if making_capacity:
