@@ -110,10 +110,11 @@ simulate: $(STAMP) ## the controller in simulated worlds under faults, 1,000 see
 	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DATABASE_SEEDS) $(UNFIXED) --marks)
 	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DRILL_SEEDS) $(UNFIXED))
 
-simulate-fresh: $(STAMP) # seeds that nobody has played: the first follows from the commit's hash (FRESH=N of them: 15 % with a database, 5 % with drills)
+simulate-fresh: $(STAMP) # seeds that nobody has played: the first follows from the commit's hash (FRESH=N of them: 15 % with a database, 5 % with drills; then a tenth as many with two faults)
 	hash=$$((0x$$(git rev-parse HEAD | cut -c1-7))); failed=0; \
-	play() { $(BIN)/failover simulate --seeds $$1..$$(($$1 + ($(FRESH) * $$2 + 99) / 100 - 1)) || failed=1; }; \
-	play $$((hash + 10000000)) 80; play $$((hash % 500000 + 9100000)) 15; play $$((hash % 500000 + 8100000)) 5; exit $$failed
+	play() { $(BIN)/failover simulate --seeds $$1..$$(($$1 + ($(FRESH) * $$2 + 99) / 100 - 1)) $$3 || failed=1; }; \
+	play $$((hash + 10000000)) 80; play $$((hash % 500000 + 9100000)) 15; play $$((hash % 500000 + 8100000)) 5; \
+	play $$((hash + 300000000)) 10 --fault-count=2; exit $$failed
 
 crashpoints: $(STAMP) # kill, freeze and follow a real controller at every point, hours (CRASH_ARGS="--kinds --variant stop")
 	$(BIN)/python -m tests.crashpoints $(CRASH_ARGS)

@@ -173,6 +173,7 @@ SLOWEST = (
     "simulation/test_open_connections.py",
     "simulation/test_oracles_see_reads.py",
     "simulation/test_requests_by_name.py",
+    "simulation/test_saved_and_harmed.py",
     "simulation/test_seeds.py",
     "store/test_full_disk_under_a_controller.py",
     "switches/test_commands.py",

@@ -50,6 +50,19 @@ def test_a_sweep_says_what_it_met_and_never_met(tmp_path: Path) -> None:
     assert done.stdout.strip().endswith("0 failed")
 
 
+def test_a_sweep_of_full_fleets_with_one_fault_counts_what_each_seed_alone_does(tmp_path: Path) -> None:
+    options = ("--fault-count", "1", "-o", "json")
+    swept = json.loads(
+        failover("simulate", "--seeds", "101..200", "--full-fleets", "1", *options, state=tmp_path).stdout
+    )
+    (counted,) = swept["requests"]["seeds"]
+    assert (swept["requests"]["full"]["fleets"], swept["requests"]["with_room"]["fleets"]) == (1, 0)
+    alone = json.loads(failover("simulate", "--seed", str(counted["seed"]), *options, state=tmp_path).stdout)
+    assert len(alone["schedule"]) == 1
+    assert alone["requests"]["failed_untouched"] > 0
+    assert alone["requests"]["applications"] == counted["applications"]
+
+
 @pytest.mark.parametrize(
     ("arguments", "sentence"),
     [
@@ -67,6 +80,9 @@ def test_a_sweep_says_what_it_met_and_never_met(tmp_path: Path) -> None:
         ),
         (["--seeds", "1..2", "--unfixed", "nowhere.txt"], "--unfixed nowhere.txt: No such file or directory"),
         (["--seeds", "1..2", "--strict"], "--strict checks the list of --unfixed"),
+        (["--seeds", "1..2", "--full-fleets", "3"], "the seeds 1..2 have only"),
+        (["--seed", "3", "--full-fleets", "1"], "--full-fleets cannot be used with --seed"),
+        (["--fault-count", "1", *MILD], "--fault-count cannot be used with --faults"),
         (["--story", "nowhere.json"], "--story nowhere.json: No such file or directory"),
         (["--scenario", "dyn-2O16"], "dyn-2016"),
     ],

@@ -13,6 +13,7 @@ from failover.cli.actions.simulation import simulate
 from failover.cli.views.simulation import show_sweep
 from failover.lab.simulation import sweep
 from failover.lab.simulation.findings import HARM_OF_ORACLES, Harm, Violation
+from failover.lab.simulation.judge.balance import Balance, balances_of
 from failover.lab.simulation.judge.cost import Cost
 from failover.lab.simulation.judge.record import (
     FOREIGN,
@@ -22,6 +23,7 @@ from failover.lab.simulation.judge.record import (
     JudgedChange,
     JudgedFleet,
     JudgeRecord,
+    Mandate,
     PageableFault,
     Second,
     ServedPlace,
@@ -118,6 +120,46 @@ def test_a_change_harms_if_the_failures_follow_it_and_last(
     assert found(record) == [("harm", Harm.CLIENTS)] * harms
 
 
+NONE, ALL = {"shop": 0.0}, {"shop": 0.3}
+MANUAL, ADAPTIVE = {"shop": Mandate(acts=True)}, {"shop": Mandate(acts=True, returns=True)}
+STOPPED = {"shop": Mandate()}
+
+
+@pytest.mark.parametrize(
+    ("seconds", "during", "expected"),
+    [
+        (86, {"untouched": NONE, "mandates": ADAPTIVE}, [("lasting-harm", Harm.CLIENTS)]),
+        (85, {"untouched": NONE, "mandates": ADAPTIVE}, []),
+        (86, {"untouched": NONE, "mandates": MANUAL}, [("lasting-harm", Harm.LESSER)]),
+        (86, {"untouched": NONE, "mandates": STOPPED}, []),
+        (86, {"untouched": NONE, "mandates": ADAPTIVE, "reference": ALL}, []),
+        (86, {"untouched": NONE, "mandates": MANUAL, "shed_needlessly": ALL}, [("needless-shedding", Harm.CLIENTS)]),
+        (61, {"shed_needlessly": ALL, "mandates": MANUAL}, [("needless-shedding", Harm.CLIENTS)]),
+        (60, {"shed_needlessly": ALL, "mandates": MANUAL}, []),
+        (61, {"shed_needlessly": ALL, "mandates": STOPPED}, []),
+        (71, {"stranded": ALL}, [("inaction", Harm.CLIENTS)]),
+        (70, {"stranded": ALL}, []),
+        (71, {"stranded": ALL, "reference": ALL}, []),
+        (200, {"stranded": NONE}, []),
+    ],
+)  # fmt: skip
+def test_an_open_page_excuses_no_lasting_failure(
+    seconds: int, during: dict[str, Any], expected: list[tuple[str, Harm]]
+) -> None:
+    paged = {"failures": FAILING, "word": "OUTAGE", "pages": PAGE, "untouched": ALL, "reference": NONE}
+    record = replace(notes(range(50, 50 + seconds), **(paged | during)), pod_start_s=10.0)
+    assert found(record) == expected
+
+
+def test_saved_requests_hide_no_harmed_ones() -> None:
+    record = notes(range(10), untouched=ALL)
+    record.seconds += notes(range(20), failures=FAILING, untouched=NONE).seconds
+    balance = balances_of(record)["shop"]
+    assert balance == pytest.approx(Balance(untouched=3, saved=3, harmed=6))
+    assert balance.failed == pytest.approx(6)
+    assert balance.is_worse
+
+
 def running(a: WorkloadCounts, b: WorkloadCounts) -> JudgedFleet:
     return replace(FLEET, replicas={"web": {"a": a, "b": b}})
 
@@ -199,11 +241,14 @@ def swept(
     lost = Violation(invariant="I49", check="I49 NoWriteIsLost", at=1.0, sentence="a write is lost")
     findings = {1: [], 2: [spare], 3: [unpaged, spare], 4: [lost]}
     costs = {1: Cost(2.0, 61, 0), 2: Cost(1.0, 5, 0), 3: Cost(7.0, 30, 120), 4: Cost(9.0, 9, 0)}
-    monkeypatch.setattr(
-        sweep,
-        "_play_seed",
-        lambda task: Result(seed=task[0], shape="whole", violations=findings[task[0]], cost=costs[task[0]]),
-    )
+
+    def result_of(task: tuple[Any, ...]) -> Result:
+        seed = task[0]
+        shape, ledger = ("whole-short", Balance(10, 0, 12)) if seed == 4 else ("whole", Balance(10, 4, 0))
+        balances = {"shop": Balance(10, 8, 0), "ledger": ledger}
+        return Result(seed=seed, shape=shape, violations=findings[seed], cost=costs[seed], balances=balances)
+
+    monkeypatch.setattr(sweep, "_play_seed", result_of)
 
     def run(seeds: str, unfixed: Path | None = None, *, strict: bool = False) -> tuple[int, Any]:
         code = simulate(
@@ -254,6 +299,28 @@ def test_a_sweep_ranks_seeds_by_cost_and_names_the_intolerable(
     assert summary["avoidable_s"] == 19.0
     show_sweep(summary)
     assert "costliest seeds without a finding: 1 (2.0 s)\n" in capsys.readouterr().out
+
+
+def test_a_sweep_adds_up_saved_and_harmed_requests_by_kind_of_fleet(
+    swept: Callable[..., tuple[int, Any]], capsys: pytest.CaptureFixture[str]
+) -> None:
+    _, summary = swept("1..4")
+    requests = summary["requests"]
+    columns = (
+        "fleets",
+        "failed_untouched",
+        "saved",
+        "harmed",
+        "net_avoided",
+        "saved_per_harmed",
+        "fleets_worse",
+    )
+    assert [requests["with_room"][name] for name in columns] == [3, 60, 36, 0, 0.6, None, 0]
+    assert [requests["full"][name] for name in columns] == [1, 20, 8, 12, -0.2, 0.67, 1]
+    assert requests["all"]["applications"]["shop"]["failed"] == 8
+    assert requests["seeds"][3]["applications"]["ledger"]["harmed"] == 12
+    show_sweep(summary)
+    assert "full, sheds 1 20 8 12 -20% 0.7 1 2" in " ".join(capsys.readouterr().out.split())
 
 
 def test_strict_fails_on_a_listed_finding_that_is_gone_or_intolerable(

@@ -6,16 +6,17 @@
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
+from random import Random
 
 import pytest
 
 from failover.execution.guards.rules import RULES
 from failover.lab.simulation import coverage
 from failover.lab.simulation.behaviour import PLAIN_BEHAVIOUR
-from failover.lab.simulation.fault_schedule import schedule_of
+from failover.lab.simulation.fault_schedule import LOSSES, schedule_of, thinned
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.faults.registry import drawn_faults, faults_of
-from failover.lab.simulation.fleet import SHAPES, TRAITS, shape_of
+from failover.lab.simulation.fleet import SHAPES, TRAITS, WEIGHTED, build_policy, shape_of
 from failover.lab.simulation.judge.cost import Intolerable
 from failover.lab.simulation.oracles import ORACLES
 from failover.lab.simulation.player import MIN_DURATION_S, play
@@ -70,6 +71,7 @@ def test_a_story_is_played_as_it_was_kept(tmp_path: Path) -> None:
         ('{"seed": 1, "shape": "whole", "schedule": [{"number": 1, "fault": "bad-weather", "at": 1, "seconds": 1, "lasts": false}], "about": ""}', "fault 1 of `schedule` .*bad-weather"),
         ('{"seed": 1, "shape": "whole", "schedule": [{"number": 1, "fault": "pause", "at": NaN, "seconds": 1, "lasts": false}], "about": ""}', "`at` and `seconds`"),
         ('{"seed": 1, "shape": "whole", "schedule": [], "behaviour": {"headroom": 0}}', "`behaviour` must be"),
+        ('{"seed": 1, "shape": "whole", "schedule": [], "behaviour": {"stated_utilisation": 1.1}}', "at most 1"),
         (" " * (2 << 20), "larger than"),
     ],
 )  # fmt: skip
@@ -103,6 +105,33 @@ def test_seeds_vary_headroom_and_the_start_of_pods() -> None:
     assert (headrooms[0], headrooms[-1], starts[0], starts[-1]) == pytest.approx((1.1, 2, 1, 120), rel=0.02)
     assert all(one.probes_feel_load for one in drawn)
     assert len({(one.probe_path, one.objective_ms) for one in drawn}) == 4
+
+
+def test_fleets_with_uneven_weights_get_little_headroom_too() -> None:
+    shapes = [shape_of(seed) for seed in range(101, 1001)]
+    assert min(shape.behaviour.headroom for shape in shapes if shape.trait == WEIGHTED) < 1.2
+    assert min(shape.behaviour.headroom for shape in shapes if shape.scheduled) < 1.2
+
+
+def test_a_third_of_the_policies_state_their_load_up_to_a_quarter_wrong() -> None:
+    stated_by_true = []
+    for shape in map(shape_of, range(101, 1001)):
+        shop, ledger = build_policy(Random(1), shape).applications
+        assert shop.load == ledger.load
+        if shop.load.utilisation is not None:
+            assert shop.load.utilisation <= 1
+            stated_by_true.append(shop.load.utilisation * shape.behaviour.headroom)
+    assert len(stated_by_true) == pytest.approx(300, abs=40)
+    assert (min(stated_by_true), max(stated_by_true)) == pytest.approx((0.75, 1.25), abs=0.02)
+
+
+@pytest.mark.parametrize("count", [1, 2, 3])
+def test_a_thinned_seed_keeps_its_loss(count: int) -> None:
+    for seed in (*range(101, 121), *range(9_000_001, 9_000_011)):
+        kept = thinned(seed, count)
+        assert len(kept) == count
+        assert set(kept) <= set(schedule_of(seed))
+        assert any(planned.fault in (*LOSSES, *faults_of("database loss")) for planned in kept)
 
 
 def test_every_unfixed_story_exists_and_can_be_read() -> None:

@@ -55,6 +55,19 @@ def failures_of(shares: Mapping[str, float], endpoints: Mapping[str, ServedPlace
     return Failures(dead, errors, overload, no_writer)
 
 
+class Mandate(NamedTuple):
+    """What automation may do for an application. By default: nothing.
+
+    * `acts`: the mode is `auto`, and no person's order, freeze or fault stops the leader.
+    * `returns`: it may also return clients to a recovered cluster without a person.
+    * `leaves`: the failing clusters from which it may move the clients.
+    """
+
+    acts: bool = False
+    returns: bool = False
+    leaves: frozenset[str] = frozenset()
+
+
 class Second(NamedTuple):
     """A snapshot of the fleet, taken once per second.
 
@@ -66,6 +79,9 @@ class Second(NamedTuple):
     * `writers`: the database members that accept writes.
     * `reference`: by application, the share that would fail under the reference operator; None if it was not measured.
     * `untouched`: by application, the share that fails in the twin without a controller; None if it was not measured.
+    * `mandates`: by application, what automation may do; None if it was not measured.
+    * `stranded`: by application, the share of the clients that go to a cluster which automation may leave.
+    * `shed_needlessly`: by application, the share that fails for lack of shed replicas which no other application needs.
     * `leader_known`: whether a running controller believes that there is a leader, as a standby does for seconds after a crash.
     * `outage_suspected`: whether the metrics show a failing application, or a region that cannot be judged.
     """
@@ -79,6 +95,9 @@ class Second(NamedTuple):
     writers: tuple[str, ...] = ()
     reference: Mapping[str, float] | None = None
     untouched: Mapping[str, float] | None = None
+    mandates: Mapping[str, Mandate] | None = None
+    stranded: Mapping[str, float] | None = None
+    shed_needlessly: Mapping[str, float] | None = None
     leader_known: bool = False
     outage_suspected: bool = False
 
@@ -156,10 +175,12 @@ class JudgeRecord:
 
     * `commands`: when the controller accepted a person's command that changes something.
     * `loss_accepted_at`, `second_writer_accepted_at`: since when the policy or a person has accepted lost writes, or two writers.
+    * `pod_start_s`: how long a new pod takes to become ready.
     * `ending`: None until the fleet has settled.
     """
 
     ttl_s: Mapping[str, int]
+    pod_start_s: float = 0.0
     seconds: list[Second] = field(default_factory=list)
     changes: list[JudgedChange] = field(default_factory=list)
     commands: list[float] = field(default_factory=list)

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from failover.lab.simulation.findings import Harm, Violation
 
-from .record import BeforeAndAfter, Failures, JudgeRecord, Second, WorkloadCounts
+from .record import BeforeAndAfter, Failures, JudgeRecord, Mandate, Second, WorkloadCounts
 
 FAILING_SHARE = 0.05
 """Clients count as failing once this share of an application's requests fails."""
@@ -23,6 +23,8 @@ SECONDS_LATE_S = 15
 GAP_S, GAP_IN_OUTAGE_S, GAPS_WITHIN_S, OUTAGE_WITHIN_S = 60, 15, 120, 60
 """The numbers of the shipped alert `FailoverNoActingController`."""
 HARM_S = 10
+REMEDY_S = 60
+"""How long automation that is free to act may leave avoidable failures alone. A remedy that needs new pods also gets their start."""
 SCRAPE_S = 15
 """Prometheus may miss a condition that lasts less than one scrape interval."""
 IN_FLIGHT_S = 5.0
@@ -136,6 +138,84 @@ def harmful_change(record: JudgeRecord) -> Iterator[Violation]:
                 f"{change.application} rise from {change.before:.0%} to {change.after:.0%}, for {len(stretch)} s"
             )
             yield _finding("I56", "harm", Harm.CLIENTS, change.at, sentence)
+
+
+def _mandate(second: Second, application: str) -> Mandate:
+    return second.mandates[application] if second.mandates else Mandate()
+
+
+def _shed_needlessly(second: Second, application: str) -> float:
+    return (second.shed_needlessly or {}).get(application, 0.0)
+
+
+def _first_lasting(record: JudgeRecord, shares: Sequence[float], limit_s: float) -> tuple[float, str] | None:
+    """The first period of over `limit_s` with `FAILING_SHARE` or more in each second: its start, and `17% ... for 90 s`."""
+    for stretch in stretches(share >= FAILING_SHARE for share in shares):
+        if len(stretch) > limit_s:
+            mean = sum(shares[stretch.start : stretch.stop]) / len(stretch)
+            return record.seconds[stretch.start].at, f"{mean:.0%} of its requests for {len(stretch)} s"
+    return None
+
+
+def needless_shedding(record: JudgeRecord) -> Iterator[Violation]:
+    """Report shed replicas that the more important application never needed, or needs no longer."""
+    for application in record.ttl_s:
+        shares = [
+            _shed_needlessly(second, application) if _mandate(second, application).acts else 0.0
+            for second in record.seconds
+        ]
+        if period := _first_lasting(record, shares, REMEDY_S):
+            at, cost = period
+            sentence = f"replicas that no other application needs stay shed, which costs {application} {cost}"
+            yield _finding("I56", "needless-shedding", Harm.CLIENTS, at, sentence)
+
+
+def _harm_without_reason(second: Second, application: str) -> float:
+    """The share of requests that fail in the fleet, and neither in its twin nor under the reference operator.
+
+    The reference operator sheds and moves clients too while there is a reason. Needless shedding has a rule of its own.
+    """
+    if second.untouched is None or second.reference is None:
+        return 0.0
+    excused = max(second.untouched[application], second.reference[application])
+    return sum(second.failures[application]) - excused - _shed_needlessly(second, application)
+
+
+def lasting_harm(record: JudgeRecord) -> Iterator[Violation]:
+    """Report harm that outlasts its reason. Where only a person may fail back, the finding is a lesser one."""
+    for application in record.ttl_s:
+        shares = [
+            _harm_without_reason(second, application) if _mandate(second, application).acts else 0.0
+            for second in record.seconds
+        ]
+        if period := _first_lasting(record, shares, DETECTION_S + record.pod_start_s):
+            at, cost = period
+            returns = any(_mandate(second, application).returns for second in record.seconds)
+            sentence = f"changes of the controller that no outage calls for cost {application} {cost}"
+            if returns:
+                yield _finding("I56", "lasting-harm", Harm.CLIENTS, at, sentence)
+            else:
+                yield _finding(
+                    "I56", "lasting-harm", Harm.LESSER, at, f"{sentence}; only a person may undo them"
+                )
+
+
+def _stranded_avoidably(second: Second, application: str) -> float:
+    """The share of requests that go to a cluster which automation may leave, and that the reference operator saves."""
+    if second.stranded is None or second.reference is None:
+        return 0.0
+    avoidable = sum(second.failures[application]) - second.reference[application]
+    return min(second.stranded[application], avoidable)
+
+
+def inaction(record: JudgeRecord) -> Iterator[Violation]:
+    """Report clients that stay with a failing cluster although automation may move them. An open page is no excuse."""
+    for application in record.ttl_s:
+        shares = [_stranded_avoidably(second, application) for second in record.seconds]
+        if period := _first_lasting(record, shares, REMEDY_S + record.pod_start_s):
+            at, cost = period
+            sentence = f"automation may move clients from a failing cluster and does not, which costs {application} {cost}"
+            yield _finding("I9", "inaction", Harm.CLIENTS, at, sentence)
 
 
 def needless_page(record: JudgeRecord) -> Iterator[Violation]:
@@ -270,10 +350,13 @@ RULES: tuple[JudgeRule, ...] = (
     second_writer,
     *PAGE_AND_STATUS_RULES,
     harmful_change,
+    lasting_harm,
+    needless_shedding,
+    inaction,
     needless_page,
     wrong_ending,
 )
-INVARIANTS = frozenset({"I43", "I44", "I45", "I48", "I49", "I56"})
+INVARIANTS = frozenset({"I9", "I43", "I44", "I45", "I48", "I49", "I56"})
 """The invariants that the findings name."""
 
 
@@ -295,6 +378,9 @@ def timeline(record: JudgeRecord) -> Iterator[str]:
         if one.reference:
             least = ", ".join(f"{round(one.reference[name] * 20) * 5}%" for name in one.failures)
             shares += f" (reference operator: {least})"
+        if one.untouched:
+            in_twin = ", ".join(f"{round(one.untouched[name] * 20) * 5}%" for name in one.failures)
+            shares += f" (untouched: {in_twin})"
         pages = ", ".join(sorted(one.pages | one.received)) or "none"
         line = (
             f"judge: failing requests per application: {shares}; fleet status "

@@ -27,6 +27,7 @@ from failover.status.headline import STATUS_WORDS
 
 from . import truth
 from .circumstances import ReferenceMeter
+from .mandate import MandateReader
 from .record import (
     BeforeAndAfter,
     JudgedChange,
@@ -38,6 +39,7 @@ from .record import (
     failures_of,
 )
 from .rules import DETECTION_S, SECONDS_LATE_S, wrong_ending
+from .shed_replicas import LENDER, ShedReplicas
 from .untouched import UntouchedTwin
 
 DELIBERATE_FAULT_AREAS = ("people", "edits")
@@ -100,6 +102,8 @@ class Witness:
         self._zone_versions = deque([world.zones[ZONE].current], maxlen=2)
         self._first: JudgedFleet | None = None
         self._twin: UntouchedTwin | None = None
+        self._shed: ShedReplicas | None = None
+        self._mandates = MandateReader(world)
         self._rebalanced = False
         self._moved_for_balance: set[str] = set()
 
@@ -120,6 +124,8 @@ class Witness:
             )
         if self._reference is not None:
             self._twin = UntouchedTwin(world)
+            self._shed = ShedReplicas(world, self._twin)
+        self.record.pod_start_s = max(cluster.ready_s for cluster in world.clusters.values())
         self._take_snapshot()
 
     def _record_accepted_risk(self, *, loss: bool, second_writer: bool) -> None:
@@ -130,14 +136,14 @@ class Witness:
             record.second_writer_accepted_at = min(now, record.second_writer_accepted_at)
 
     def _take_snapshot(self) -> None:
-        world, failures, demands = self._world, {}, {}
+        world, clients, failures, demands = self._world, {}, {}, {}
         versions = truth.served_versions(world)
         for name in MAIN_WORKLOADS:
             self._demands[name].append(truth.demand_of(world, name))
             demands[name] = min(self._demands[name])
             self._endpoints[name] = truth.endpoints_of(world, name, demands[name])
-            shares = self._resolvers[name].ask(truth.shares_of(world, name, versions))
-            failures[name] = failures_of(shares, self._endpoints[name])
+            clients[name] = self._resolvers[name].ask(truth.shares_of(world, name, versions))
+            failures[name] = failures_of(clients[name], self._endpoints[name])
         writers = tuple(world.database.writers()) if world.database is not None else ()
         if world.database is not None and world.database.strays:  # a person has promoted a copy by hand
             self._record_accepted_risk(loss=True, second_writer=True)
@@ -149,34 +155,46 @@ class Witness:
             if one.controller and one.alive and one.clock.running.is_set()
         ]
         word, pages = _status_word_and_pages(running)
-        self.record.seconds.append(
-            Second(
-                at=world.mono,
-                failures=failures,
-                word=word,
-                pages=pages,
-                received=frozenset(key.split("/", 2)[2] for _, key in world.receivers.open),
-                broken=unwell or (world.database is not None and len(writers) != 1),
-                writers=writers,
-                reference=self._reference.measure(self._endpoints, demands) if self._reference else None,
-                untouched=self._measure_twin(demands),
-                leader_known=any(one.election.knows_leader() for one in running),
-                outage_suspected=any(map(_suspects_outage, running)),
-            )
+        second = Second(
+            at=world.mono,
+            failures=failures,
+            word=word,
+            pages=pages,
+            received=frozenset(key.split("/", 2)[2] for _, key in world.receivers.open),
+            broken=unwell or (world.database is not None and len(writers) != 1),
+            writers=writers,
+            reference=self._reference.measure(self._endpoints, demands) if self._reference else None,
+            leader_known=any(one.election.knows_leader() for one in running),
+            outage_suspected=any(map(_suspects_outage, running)),
         )
+        self.record.seconds.append(self._with_comparisons(second, clients, demands))
         for watcher in self.each_second:
             watcher()
         asyncio.get_running_loop().call_later(1.0, self._take_snapshot)
 
-    def _measure_twin(self, demands: Mapping[str, float]) -> dict[str, float] | None:
-        if self._twin is None:
-            return None
-        return {
-            name: self._twin.measure(name, self._endpoints[name], demands[name]) for name in MAIN_WORKLOADS
-        }
+    def _with_comparisons(
+        self, second: Second, clients: Mapping[str, Mapping[str, float]], demands: Mapping[str, float]
+    ) -> Second:
+        """Add what fails in the twin, and what automation could do now. `clients`: each cluster's share, by application."""
+        if self._twin is None or self._shed is None:
+            return second
+        mandates = self._mandates.read(self._endpoints, has_leader=second.word is not None)
+        untouched, stranded = {}, {}
+        for name, endpoints in self._endpoints.items():
+            untouched[name] = self._twin.measure(name, endpoints, demands[name])
+            stranded[name] = sum(
+                share for cluster, share in clients[name].items() if cluster in mandates[name].leaves
+            )
+        return second._replace(
+            untouched=untouched,
+            mandates=mandates,
+            stranded=stranded,
+            shed_needlessly={LENDER: self._shed.needless_share(clients, self._endpoints, demands)},
+        )
 
     def see(self, event: trace.Event) -> None:
         """Record one simulation event, if it is a new zone version, a controller's change, a fault or an operator's command."""
+        self._mandates.see(event)
         if isinstance(event, trace.Published):
             self._zone_versions.append(self._world.zones[ZONE].current)
             if self._twin is not None and not event.by:
@@ -219,6 +237,9 @@ class Witness:
             self._moved_for_balance |= {name for name, _, _ in self._set_by_others()} & {
                 event.workload.split("/")[-1]
             }
+        is_scale_down = event.kind == "scale" and not _adds_replicas(event)
+        if self._shed and is_scale_down and run is not None and self._may_shed(LENDER, run.plan.run_kind):
+            self._shed.note_shed(event)
         for name, known in self._endpoints.items():
             now = truth.endpoints_of(world, name, truth.demand_of(world, name))
             shares = earlier_shares = truth.shares_of(world, name, [self._zone_versions[-1]])
