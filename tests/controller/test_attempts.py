@@ -2,7 +2,7 @@
 
 import pytest
 
-from failover.controller.automation.attempts import NEVER_AGAIN, Attempts
+from failover.controller.automation.attempts import Attempts
 
 
 @pytest.mark.parametrize(
@@ -10,9 +10,9 @@ from failover.controller.automation.attempts import NEVER_AGAIN, Attempts
     [
         (Attempts(after_attempt=(2, 8)), (), [0, 2, 6, 14, 22]),
         (Attempts(after_run=(5, 300)), (2, 8, 18), [0, 1, 2, 7, 8, 18]),
-        (Attempts(after_attempt=(5, 5), after_run=NEVER_AGAIN), (10,), [0, 5, 10]),
+        (Attempts(after_attempt=(5, 5), after_run=(30, 30)), (10,), [0, 5, 10]),
     ],
-    ids=["doubles up to the limit", "a refused fence is tried at once", "one run is enough"],
+    ids=["doubles up to the limit", "a refused fence is tried at once", "a retry waits for both pauses"],
 )
 def test_pending_work_is_tried_at_these_seconds(
     attempts: Attempts, opens_at: tuple[int, ...], expected: list[int]

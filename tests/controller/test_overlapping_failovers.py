@@ -75,7 +75,7 @@ async def test_shed_replicas_come_back_after_the_region_recovers(ending: str) ->
         batch, workloads=(replace(batch.workloads[0], placement=batch.workloads[0].placement[1:]),)
     )
     fleet = await an_adaptive_fleet(replace(made, applications=(shop, batch)), ready_s=40)
-    fleet.controller.decider._preparation_end.kept_s = 30
+    fleet.controller.decider._prescaling.kept_s = 30
     for name in batch.clusters:
         world = fleet.clusters[name]
         world.add(BATCH, 6)

@@ -133,7 +133,7 @@ def test_prescaling_is_held_until_it_is_undone() -> None:
         await fleet.until(lambda: wanted(fleet) == [6, 9, 9], seconds=20)
         await fleet.clock.sleep(15)
         assert wanted(fleet) == [6, 9, 9]
-        fleet.controller.decider._preparation_end.kept_s = 10
+        fleet.controller.decider._prescaling.kept_s = 10
         fleet.revive_cluster(NORTH)
         await released(fleet)
         assert wanted(fleet) == [6, 6, 6]

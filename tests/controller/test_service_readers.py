@@ -6,7 +6,7 @@ from fractions import Fraction
 
 import pytest
 
-from failover.controller.automation.prescaling import PreScalingJob
+from failover.controller.automation.failing_places import FailingPlaces
 from failover.controller.drills.incidents import _discard_if_failing
 from failover.controller.drills.service import failing_cluster_refusals, failing_traffic
 from failover.controller.runs.object_waits import ObjectWaits
@@ -149,9 +149,9 @@ def test_each_reader_reacts_to_the_faults_that_concern_it(name: str, drain: Run)
         fail_in(fleet)
         await fleet.clock.sleep(10)
         fault(fleet)
-        job, suspected = PreScalingJob(fleet.controller.context), False
+        failing, suspected = FailingPlaces(fleet.controller.context), False
         for _ in range(95):
-            suspected |= job.due() is not None
+            suspected |= bool(failing.calls())
             await fleet.clock.sleep(1)
         found = await reactions(fleet, drain) | {ServiceReader.PRESCALING: suspected}
         assert found.keys() == set(ServiceReader) - {

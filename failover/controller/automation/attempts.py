@@ -9,7 +9,6 @@ from failover.model.time import exponential_backoff_s
 Pauses = tuple[float, float]
 """The first pause and the longest, in seconds. Each is twice the one before: `(5, 30)` gives 5, 10, 20, 30, 30."""
 NO_PAUSE: Pauses = (0.0, 0.0)
-NEVER_AGAIN: Pauses = (inf, inf)
 
 
 @dataclass(slots=True)

@@ -1,42 +1,68 @@
-"""Finds the clusters whose replicas of one application need replacements, by the application's service values.
+"""Finds, from present facts alone, where applications need more replicas. Each finding is a `ReplicaCall` for pre-scaling.
 
-For every policy, that is a cluster in which the application is down, or which the DNS provider withholds. For an adaptive
-application it is also a dead endpoint, an outlier or a suspended address. If such an application fails partly in its only active
-cluster, a standby starts for comparison.
+For every policy, the sources of a call are clusters whose loss is suspected, in which the application is down, or which the DNS
+provider withholds. For an adaptive application they are also dead endpoints, outliers and suspended addresses. If it fails
+partly in its only active cluster, a standby starts for comparison. If it fails under its load, that cluster is scaled up.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
+from enum import Enum, auto
 from math import inf
 
+from failover.controller.decisions.addresses import fleet_as_sent
 from failover.controller.state.context import Context
+from failover.health.service.evidence import outage_of
 from failover.health.service.suspension import FOLLOW_S
 from failover.model.guard_settings import AddReplicas
-from failover.model.ids import ApplicationName, ClusterName
+from failover.model.ids import ApplicationName, ClusterName, RegionName
 from failover.model.policy import Application, Mode
-from failover.model.service import FailureCause, ServiceHealth, ServiceReader, ServiceState, Strength
+from failover.model.service import (
+    NEEDS,
+    ApplicationPlace,
+    FailureCause,
+    ServiceHealth,
+    ServiceReader,
+    ServiceState,
+    Strength,
+)
 from failover.model.suspensions import AddressReason, Suspension, why_not_adaptive
 from failover.model.values import value_type
+from failover.model.verdict import Verdict
 from failover.planner.clients.latest_probes import LatestProbes
+from failover.planner.clients.load_sources import READING_LAG_S
+from failover.planner.moves.scale_up import has_relapsed, overloaded_shares
 
 SCAN_S = 0.2
 SCAN_S_PER_APPLICATION = 0.002
 """The scan of many failing applications is repeated less often, so that it does not delay their failover."""
 
+ESTIMATE_EVERY_S = 2.0
+"""The load is estimated when another cluster begins to fail, and then at this pace: it takes a view of the whole fleet."""
+
 PlaceValues = Mapping[ClusterName, ServiceHealth]
+
+
+class Cause(Enum):
+    CLUSTER_LOSS = auto()
+    """A quorum sees the sources down, and their loss is not confirmed yet. The call is for all their applications."""
+    FAILURE = auto()
+    WITHHELD = auto()
+    """The sources pass their probes, but fail the DNS provider's health checks."""
+    OVERLOAD = auto()
+    """The sources fail under their load, and get the replicas themselves."""
 
 
 @value_type
 class ReplicaCall:
-    """An application needs its whole demand outside the `sources`."""
+    """An application needs its whole demand outside the `sources`, or more replicas in them if they are overloaded."""
 
-    application: ApplicationName
+    application: ApplicationName | None
     sources: tuple[ClusterName, ...]
+    cause: Cause = Cause.FAILURE
     suspended: bool = False
     trial_since: float | None = None
     """Set if a standby only starts for comparison: when the failure began."""
-    withheld: bool = False
-    """The sources pass their probes, but fail the DNS provider's health checks."""
 
 
 class FailingPlaces:
@@ -47,15 +73,41 @@ class FailingPlaces:
         self._values: dict[ApplicationName, PlaceValues] = {}
         self._calls: list[ReplicaCall] = []
         self._all_down_mono: dict[ApplicationName, float] = {}
+        self._falling_mono: dict[RegionName, float] = {}
+        self._estimated: tuple[dict[ApplicationName, set[ClusterName]], float] = ({}, -inf)
+        self._overloaded: dict[ApplicationName, Collection[ClusterName]] = {}
+        self._overloaded_mono: dict[ApplicationPlace, float] = {}
 
     def calls(self) -> list[ReplicaCall]:
         self._scan()
-        return self._calls
+        return [*self._suspected_losses(), *self._calls]
+
+    def overloaded_in(self, clusters: Collection[ClusterName]) -> set[ApplicationName]:
+        return {name for name, overloaded in self._overloaded.items() if set(clusters) <= set(overloaded)}
 
     def adaptive_values(self) -> Mapping[ApplicationName, PlaceValues]:
         """The values of each adaptive application that fails somewhere, or has a suspended address."""
         self._scan()
         return self._values
+
+    def _suspected_losses(self) -> list[ReplicaCall]:
+        """One call for each region with an unconfirmed loss."""
+        context, now, fleet = self._context, self._context.now().mono, self._context.policy.fleet
+        verdicts = [
+            verdict for entry in fleet.clusters if (verdict := context.judgement.of_cluster(entry.name))
+        ]
+        down = [verdict for verdict in verdicts if is_suspected(verdict)] if self._on_suspicion else []
+        unconfirmed = (verdict for verdict in down if not (verdict.confirmed or verdict.data_confirmed))
+        regions = sorted({fleet.region_of[verdict.subject.cluster] for verdict in unconfirmed})
+        self._falling_mono = {region: self._falling_mono.get(region, now) for region in regions}
+        calls = []
+        for region, since in self._falling_mono.items():
+            here = [verdict for verdict in verdicts if fleet.region_of[verdict.subject.cluster] == region]
+            # Its other clusters fall within a probe interval, and must get no replicas.
+            if now - since >= fleet.timing.interval_s or not any(map(_is_starting_to_fail, here)):
+                sources = tuple(sorted(verdict.subject.cluster for verdict in here if is_suspected(verdict)))
+                calls.append(ReplicaCall(application=None, sources=sources, cause=Cause.CLUSTER_LOSS))
+        return calls
 
     def _scan(self) -> None:
         context, now = self._context, self._context.now().mono
@@ -76,20 +128,46 @@ class FailingPlaces:
             values = context.services.of_application(application).places
             places = {name: values[name] for name in application.clusters}
             if why_not_adaptive(application, singles):
-                call = self._outage_call(application, places, probes)
+                self._calls.append(self._outage_call(application, places, probes))
             else:
                 self._values[application.name] = places
-                call = self._adaptive_call(application, places, suspended[application.name])
-            if call.sources:
-                self._calls.append(call)
+        self._find_overloads(suspended, now)
+        for name, adaptive in self._values.items():
+            overloaded = tuple(sorted(self._overloaded.get(name, ())))
+            self._overloaded_mono |= {(name, cluster): now for cluster in overloaded}
+            self._calls.append(ReplicaCall(application=name, sources=overloaded, cause=Cause.OVERLOAD))
+            self._calls.append(
+                self._adaptive_call(context.policy.application(name), adaptive, suspended[name])
+            )
         if self._on_suspicion and context.observed.withheld.values:
             self._calls += self._withheld_calls(probes)
+        self._calls = [call for call in self._calls if call.sources]
+
+    def _find_overloads(self, suspended: Mapping[ApplicationName, list[Suspension]], now: float) -> None:
+        """Asks the estimate about the applications in which a cluster may have more load than it carries."""
+        context, policy = self._context, self._context.policy
+        moved, suspects = {name for _, name in context.history.away}, {}
+        for name, places in self._values.items():
+            clusters = {suspension.cluster for suspension in suspended[name] if has_relapsed(suspension)}
+            if suspended[name] or name in moved or policy.application(name).load.requests_per_replica:
+                clusters |= {
+                    cluster for cluster, value in places.items() if value.has_clients and value.measured_share
+                }
+            if clusters:
+                suspects[name] = clusters
+        if not suspects:
+            self._estimated, self._overloaded = (suspects, now), {}
+        elif suspects != self._estimated[0] or now - self._estimated[1] >= ESTIMATE_EVERY_S:
+            self._estimated, fleet = (suspects, now), fleet_as_sent(context)
+            self._overloaded = {
+                name: overloaded_shares(fleet, fleet.policy.application(name)) for name in suspects
+            }
 
     def _withheld_calls(self, probes: LatestProbes) -> Iterator[ReplicaCall]:
         for application in (one for one in self._context.policy.applications if one.mode is Mode.AUTO):
             withheld = self._context.observed.withheld.lasting_clusters(application)
             if sources := tuple(sorted(one for one in withheld if probes.serves(one, application))):
-                yield ReplicaCall(application=application.name, sources=sources, withheld=True)
+                yield ReplicaCall(application=application.name, sources=sources, cause=Cause.WITHHELD)
 
     def _suspects(self, probes: LatestProbes) -> set[ApplicationName]:
         context = self._context
@@ -136,11 +214,17 @@ class FailingPlaces:
             if (failure := one.failure_for(ServiceReader.SUSPENSION))
             if not failure.dead or (early and failure.cause is FailureCause.CLUSTER_DOWN)
         }.union(self._down_alone(application, used) if early else ())
+        # An overloaded cluster keeps its clients. Its errors still show for a while after its new replicas are ready.
+        since = self._context.now().mono - READING_LAG_S
+        overloaded = {
+            name for name in used if self._overloaded_mono.get((application.name, name), -inf) > since
+        }
+        failing -= overloaded
         out = {one.cluster for one in suspended if early or one.cause is AddressReason.OUTLIER}
         if used.keys() - {one.cluster for one in suspended} <= failing:
             # Nothing in DNS works, so the clients will go to the suspended clusters that have recovered.
             out = {name for name in out if name in places and places[name].failures}
-        if not (failing or suspended) and len(used) == 1:
+        if not (failing or suspended or overloaded) and len(used) == 1:
             ((name, value),) = used.items()
             if value.check is ServiceState.FAILING and not value.failure_for(ServiceReader.PRESCALING):
                 return ReplicaCall(
@@ -170,3 +254,13 @@ class FailingPlaces:
             for name, failure in down.items()
             if len(used) == 1 or any(one.has_passed_since(failure.since_mono or -inf) for one in others)
         ]
+
+
+def is_suspected(verdict: Verdict | None) -> bool:
+    """Reads the failure that a verdict adds to each value in its cluster, so that a tick need not compute them all."""
+    return (outage := outage_of(verdict)) is not None and NEEDS[ServiceReader.PRESCALING].met_by(outage)
+
+
+def _is_starting_to_fail(verdict: Verdict) -> bool:
+    """Whether probes of a cluster fail, and no quorum sees it down yet."""
+    return verdict.first_failure_mono is not None and not verdict.kind.no_longer_serves

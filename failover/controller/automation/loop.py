@@ -20,7 +20,7 @@ from failover.controller.automation.manual_evacuation import with_evacuate_comma
 from failover.controller.automation.outage_planner import OutagePlanner
 from failover.controller.automation.outages import RECONSIDER_S, Outage, OutageFinder
 from failover.controller.automation.pending_objects import PendingObjects
-from failover.controller.automation.prescaling import ApplicationPreScaling, PreScalingCleanup, PreScalingJob
+from failover.controller.automation.prescaling import PreScalingJob
 from failover.controller.automation.standby import standby_moves
 from failover.controller.automation.suspending import AddressSuspender
 from failover.controller.automation.suspension_priority import SuspensionPriority
@@ -73,11 +73,9 @@ class AutomationLoop:
         self._answered: set[str] = set()
         self._on_opened, self._dns_first_until = on_opened, -inf
         self._finder, self._runner = OutageFinder(context), JobRunner(context, on_opened)
-        self._preparation = PreScalingJob(context)
-        self._planner = OutagePlanner(context, self._preparation, pace.tick_s)
+        self._planner = OutagePlanner(context, pace.tick_s)
         self._places = FailingPlaces(context)
-        self._application_replicas = ApplicationPreScaling(context, self._places)
-        self._preparation_end = PreScalingCleanup(context, self._places, pace.keeps_prepared_s)
+        self._prescaling = PreScalingJob(context, self._places, pace.keeps_prepared_s)
         self._drift, self._routing_records = DriftRepair(context), RoutingRecordRepair(context)
         self._returns, self._return_runner = EarlyReturn(context), JobRunner(context, on_opened)
         self._pending_objects = PendingObjects(context)
@@ -98,7 +96,7 @@ class AutomationLoop:
         if self.priority.delays_decisions:
             return
         self._return_runner.consider(self._returns)
-        self._preparation_end.note_verdicts(context.judgement)
+        self._prescaling.note_needs()
         if runner.busy:
             for key, (case, _) in self._considered.items():
                 if context.refusals.get(key) and _application_may_serve(context, case):
@@ -121,12 +119,9 @@ class AutomationLoop:
                 case.key not in self._considered for case in due
             ):
                 self._dns_first_until = now + DNS_FIRST_S
-        work += (
-            runner.due(self._preparation)
-            or runner.due(self._application_replicas)
-            or self._aborts(self._preparation_end.ended) + runner.due(self._preparation_end)
-            or ([] if cases else runner.due(self._drift))
-        )
+        prescaling = self._aborts(self._prescaling.needless_run_aborts) + runner.due(self._prescaling)
+        # A repair of DNS waits until no outage and no pre-scaling is left to decide.
+        work += prescaling if prescaling or cases else runner.due(self._drift)
         runner.start(
             [
                 *work,

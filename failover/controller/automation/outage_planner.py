@@ -13,7 +13,7 @@ from math import inf
 
 from failover.controller.automation.jobs import DueWork, JobRunner
 from failover.controller.automation.outages import Outage, domain_of, next_outage
-from failover.controller.automation.prescaling import PreScalingJob
+from failover.controller.automation.prescaling import clusters_with_unread_workloads
 from failover.controller.state.context import Context
 from failover.execution.runs.external_changes import with_sent_replicas
 from failover.model.ids import ZoneName
@@ -52,13 +52,8 @@ class _HeadStart:
 class OutagePlanner:
     """Plans the response to outages, ahead of the verdict where possible. `planning_s`: how long the last plan took."""
 
-    def __init__(self, context: Context, preparation: PreScalingJob, tick_s: float) -> None:
-        self._context, self._preparation, self._tick_s, self._lead_s = (
-            context,
-            preparation,
-            tick_s,
-            EARLY_PLAN_LEAD_S + 2 * tick_s,
-        )
+    def __init__(self, context: Context, tick_s: float) -> None:
+        self._context, self._tick_s, self._lead_s = context, tick_s, EARLY_PLAN_LEAD_S + 2 * tick_s
         self._zone_reader = JobRunner(context)  # a task of its own: no other outage waits for it
         self._head_start: _HeadStart | None = None
         self.planning_s = 0.0
@@ -90,7 +85,7 @@ class OutagePlanner:
             sum(len(application.workloads) for application in context.policy.applications)
             > EARLY_WORKLOADS_MAX
             or (not context.history.preparations and context.observed.behind(context.changes.latest()))
-            or self._preparation.clusters_with_unread_workloads()
+            or clusters_with_unread_workloads(context)
             or any(
                 not run.steps[step.id].attempts
                 for run in context.open_runs()
@@ -179,7 +174,7 @@ class OutagePlanner:
         context = self._context
         within_s = PRESCALING_CATCH_UP_S if context.history.preparations else CATCH_UP_S
         await context.observed.catch_up(context.policy, context.changes.latest(), within_s)
-        if unread := self._preparation.clusters_with_unread_workloads():
+        if unread := clusters_with_unread_workloads(context):
             await context.observed.catch_up(context.policy, dict.fromkeys(unread, inf), CATCH_UP_S)
         began, snapshot, policy = context.now().mono, self._snapshot(), context.policy
         request = PlanRequest(

@@ -1,6 +1,6 @@
 """Takes a drill with `how: standby` through its stages: wait for the replicas, check them, and wait until they have stopped.
 
-The drill's run is pre-scaling, so `PreScalingCleanup` stops the replicas once the drill has a result, unless a failover needs
+The drill's run is pre-scaling, so `PreScalingJob` stops the replicas once the drill has a result, unless a failover needs
 them. That does not depend on the drill, or on this leader. A new leader only repeats the waits.
 """
 

@@ -89,6 +89,7 @@ class Services:
         lost = {one.cluster for one in down if one.application is None}
         for name, cluster in (
             *failed_checks,
+            *self._from.traffic.failing_places(),
             *((name, cluster) for name, onsets in self._onsets.items() for cluster in onsets if cluster),
             *((one.application, one.cluster) for one in down if one.application),
             *((one.name, cluster) for cluster in lost for one in policy.applications),

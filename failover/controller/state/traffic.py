@@ -53,6 +53,9 @@ class TrafficWatch:
     def state(self, application: ApplicationName, cluster: ClusterName) -> TrafficState | None:
         return self._states.get((application, cluster))
 
+    def failing_places(self) -> list[tuple[ApplicationName, ClusterName]]:
+        return [place for place, state in self._states.items() if state.since_mono is not None]
+
     def requests_per_s(self) -> dict[tuple[ApplicationName, ClusterName], float]:
         """The present request rates of the applications that state what a replica carries."""
         if not self._states:

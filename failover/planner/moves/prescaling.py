@@ -23,6 +23,7 @@ from failover.planner.failback.rows import capacity_of, placement_rows
 from failover.planner.failback.shared_capacity import with_shed_replicas_back
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.losses import is_single_writer
+from failover.planner.moves.scale_up import has_unusual_load, scaled_up_places
 from failover.planner.objects.webhook_workloads import keep_webhook_replicas
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import ApplicationSteps, Builder, Resize
@@ -129,8 +130,9 @@ def end_prescaling(
     fleet = view_fleet(snapshot, policy, request)
     names = snapshot.suspected.intersection(name for _, plan in runs for name in plan.changed)
     drilled = all(plan.starts_standby for _, plan in runs)
+    scaled_up = {place for _, plan in runs for place in scaled_up_places(plan)}
     givers = [
-        _plan_scale_down(fleet, one, drilled=drilled)
+        _plan_scale_down(fleet, one, [name for of, name in scaled_up if of == one.name], drilled=drilled)
         for one in fleet.policy.applications
         if one.name in names and (not only or one.name in only)
     ]
@@ -156,6 +158,8 @@ def end_prescaling(
         reasons=(
             f"the drill of the standby in {request.domain} is over"
             if drilled
+            else f"{request.domain} has its usual load again: the replicas that were added for its overload are removed"
+            if scaled_up
             else f"{request.domain} serves again: the replicas that were added elsewhere during its suspected outage are removed",
         ),
         assumptions=assumptions_of(policy.generation, verdicts, steps, frozenset(sources)),
@@ -164,13 +168,16 @@ def end_prescaling(
     )
 
 
-def _plan_scale_down(fleet: FleetView, application: Application, *, drilled: bool) -> ApplicationFailback:
+def _plan_scale_down(
+    fleet: FleetView, application: Application, scaled_up: Collection[ClusterName], *, drilled: bool
+) -> ApplicationFailback:
+    """`scaled_up`: the clusters that got replicas because they failed under their load."""
     build, published = Builder(application=application.name), published_in(fleet, application)
     targets = shrink_targets(
         fleet, application, grow_targets(fleet, application, FleetCapacity(fleet)), published, published
     )
     _keep_serving_standbys(fleet, application, targets, published)
-    cause = "a drill" if drilled else "an outage that was not confirmed"
+    cause = "a drill" if drilled else "an overload" if scaled_up else "an outage that was not confirmed"
     for target in (
         targets.values() if drilled else ()
     ):  # a drill's replicas replace none that are stuck elsewhere
@@ -200,6 +207,7 @@ def _plan_scale_down(fleet: FleetView, application: Application, *, drilled: boo
     rows = (row for one in targets.values() for row in placement_rows(fleet, one) if row.cluster in one.goal)
     demand, capacity = capacity_of(fleet, application, targets)
     refusal = _unreachable_refusal(application.name, unreachable) if unreachable else None
+    refusal = refusal or _refuse_if_still_loaded(fleet, application, scaled_up)
     refusal = refusal or _refuse_if_still_needed(fleet, application, targets, published)
     plan = ApplicationPlan(
         application=application.name,
@@ -252,6 +260,20 @@ def _refuse_if_still_needed(
                 application=application.name,
                 overridable=False,
             )
+    return None
+
+
+def _refuse_if_still_loaded(
+    fleet: FleetView, application: Application, scaled_up: Collection[ClusterName]
+) -> Refusal | None:
+    """Refuse a removal that would bring an overload back."""
+    if loaded := sorted(name for name in scaled_up if has_unusual_load(fleet, application, name)):
+        return Refusal(
+            code="capacity-floor",
+            sentence=f"the replicas that were added in {join_abbreviated(loaded)} are still needed for the load there",
+            application=application.name,
+            overridable=False,
+        )
     return None
 
 

@@ -71,10 +71,25 @@ def prepares_too_much() -> list[Patch]:
     ]
 
 
+def scales_up_any_application() -> list[Patch]:
+    from failover.controller.automation.failing_places import Cause, FailingPlaces
+    from failover.planner.moves import scale_up
+
+    usual = FailingPlaces._outage_call
+
+    def as_overload(*arguments: Any) -> Any:
+        return replace(usual(*arguments), cause=Cause.OVERLOAD)
+
+    return [
+        (FailingPlaces, "_outage_call", as_overload),
+        (scale_up, "overloaded_shares", lambda fleet, application: dict.fromkeys(fleet.sources, 1)),
+    ]
+
+
 def keeps_what_it_prepared() -> list[Patch]:
     from failover.controller.automation import prescaling
 
-    return [(prescaling.PreScalingCleanup, "due", returns_none)]
+    return [(prescaling.PreScalingJob, "_unneeded", returns_none)]
 
 
 def two_writers() -> list[Patch]:

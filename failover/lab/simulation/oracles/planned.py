@@ -23,6 +23,7 @@ from failover.model.resources import CPU
 from failover.model.steps import Phase, ScaleStep
 
 from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun, found_after_crash
+from .preparation import only_scales_up_sources
 
 
 class NoEmptyPlan(Oracle):
@@ -68,6 +69,8 @@ class NoEmptyPlan(Oracle):
         run = self.runs.decision(event)
         if run is None or run.plan.run_kind is RunKind.FAILBACK or run.plan.ends_preparation:
             return
+        if only_scales_up_sources(run):
+            return  # nothing is lost or moved, and `OnSuspicionOnlyAdds` checks these clusters
         sources = set(run.plan.sources)
         for part in run.plan.applications:
             if part.left_out is not None:

@@ -15,9 +15,18 @@ from failover.model.journal import RunClosed, RunOpened
 from failover.model.plan import RunKind
 from failover.model.steps import ObjectStep, ScaleField, ScaleStep
 
-from .base import UNPLANNED, Oracle, Runs, TrackedRun
+from .adaptive import MEASURED_S, asks_for_it
+from .base import DECISION_DELAY_S, UNPLANNED, Oracle, Runs, TrackedRun
 
 MOVES = (*UNPLANNED, RunKind.DRAIN)
+
+
+def only_scales_up_sources(run: TrackedRun) -> bool:
+    """Whether the run pre-scales for an overload: the failing clusters get more replicas than they run, and no other does."""
+    grown = {
+        row.cluster for part in run.plan.applications for row in part.placements if row.after > row.before
+    }
+    return run.plan.prepares and bool(grown) and grown <= set(run.plan.sources)
 
 
 class OnSuspicionOnlyAdds(Oracle):
@@ -25,7 +34,7 @@ class OnSuspicionOnlyAdds(Oracle):
 
     invariant, about = (
         "I4",
-        "before a loss is confirmed, automation adds replicas elsewhere and does nothing else",
+        "before a loss is confirmed, automation only adds replicas: elsewhere, or where an adaptive application fails under load",
     )
 
     def see(self, event: trace.Event) -> None:
@@ -39,7 +48,11 @@ class OnSuspicionOnlyAdds(Oracle):
                     and step.after > step.before
                     and step.owner is None
                     and step.workload != BOOKS
-                    and (step.cluster not in run.plan.sources or self._holds_suspended(step))
+                    and (
+                        step.cluster not in run.plan.sources
+                        or self._holds_suspended(step)
+                        or (only_scales_up_sources(run) and self._may_be_overloaded(step))
+                    )
                 )
                 self.must(
                     adds,
@@ -65,6 +78,18 @@ class OnSuspicionOnlyAdds(Oracle):
                 f"the pre-scaling run {run.id} may only add replicas, but scales {event.workload} "
                 f"in {event.target} down from {event.seen} to {event.after}",
             )
+
+    def _may_be_overloaded(self, step: ScaleStep) -> bool:
+        """Whether an adaptive application has failed there lately, or was suspended there more than once."""
+        suspensions = [
+            change
+            for run in self.runs.by_id.values()
+            for change in run.plan.addresses.get(step.application, ())
+            if change.order.cluster == step.cluster and not change.order.percent
+        ]
+        failed = self.world.was_failing_within(step.cluster, step.application, MEASURED_S + DECISION_DELAY_S)
+        seems_to_fail = failed or bool(self.world.blind_vantages(step.cluster))
+        return asks_for_it(self.world, step.application) and (seems_to_fail or len(suspensions) > 1)
 
     def _holds_suspended(self, step: ScaleStep) -> bool:
         """Whether the step keeps an autoscaler from shrinking in a cluster whose address was suspended."""
