@@ -289,3 +289,17 @@ def test_named_members_are_probed_at_their_targets_and_go_off_where_the_applicat
         await fleet.stop()
 
     run_virtual(story())
+
+
+def test_a_drain_under_latency_records_sizes_each_neighbour_for_all_its_clients() -> None:
+    async def story() -> None:
+        fleet = await a_steered_fleet(latency(), replicas=(14, 4, 2))
+        await run_by_hand(fleet, "drain", "north")
+        await fleet.clock.sleep(90)
+        assert (wanted(fleet), fleet.answered) == ([0, 15, 14], {"south", "west"})
+        assert told(fleet) == ("OK", {})
+        await run_by_hand(fleet, "failback", "north")
+        assert wanted(fleet) == [14, 4, 2]
+        await fleet.stop()
+
+    run_virtual(story())
