@@ -183,6 +183,8 @@ class Snapshot:
     """Clusters whose API server answers the controller with 429. They are alive, and take no changes."""
     services: Mapping[ApplicationPlace, ServiceHealth] = field(default_factory=dict)
     """The value of each application and cluster that is `failing`."""
+    served_mono: Mapping[ApplicationPlace, float] = field(default_factory=dict)
+    """When a check last passed, where an application with `onShortage: shed` is seen to serve its clients."""
     suspensions: Suspensions = field(default_factory=dict)
     """The latest suspension of each application and cluster, including those that are no longer `active`."""
     requests_per_s: Mapping[ApplicationPlace, float] = field(default_factory=dict)

@@ -11,7 +11,7 @@ from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.objects import ObjectSyncStatus
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.policy import Application, Policy
+from failover.model.policy import Application, OnShortage, Policy
 from failover.model.reasons import SOURCE_UNREACHABLE, Refusal, if_rebuilt
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
@@ -45,6 +45,7 @@ from failover.planner.moves.failing_source import (
 from failover.planner.moves.losses import Eligibility, placement_requests
 from failover.planner.moves.prescaling import only_additions
 from failover.planner.moves.relocation import plan_relocation
+from failover.planner.moves.shed_limits import with_shed_limits
 from failover.planner.objects.creation import create_before_scale
 from failover.planner.objects.cron_jobs import with_cron_jobs
 from failover.planner.objects.deploy import plan_deploy
@@ -232,7 +233,10 @@ def _place_for_clients(
     free: FreeCapacity,
     targets: Eligibility,
 ) -> tuple[JointPlacement, dict[ApplicationName, ApplicationSteps]]:
-    """Places by the policy's weights. If a cluster then has too few replicas for its clients, places again with that minimum."""
+    """Places by the policy's weights. If a cluster then has too few replicas for its clients, places again with that minimum.
+
+    A placement that sheds is repeated with limits, because only now is it known where the clients will go.
+    """
 
     def relocate(asked: Requests, placed: JointPlacement) -> dict[ApplicationName, ApplicationSteps]:
         return {
@@ -261,7 +265,13 @@ def _place_for_clients(
                 any(starmap(_differs, pairs)) and not any(starmap(_costs_more, pairs))
             ):
                 asked, (placed, parts) = again, second
-    return placed, parts
+    if not placed.sheds:
+        return placed, parts
+    for borrower in applications:
+        if borrower.on_shortage is OnShortage.SHED:
+            name = borrower.name
+            asked[name] = with_shed_limits(fleet, borrower, asked[name], parts[name].plan)
+    return place(asked)
 
 
 def _differs(second: ApplicationSteps, first: ApplicationSteps) -> bool:

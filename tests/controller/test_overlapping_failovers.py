@@ -9,6 +9,7 @@ from failover.model.fitness import LiveControllerState
 from failover.model.observation import Outcome
 from failover.model.policy import Application, OnShortage, PlacementRule, TrafficOrder, Workload, Writers
 from failover.model.timing import Timing
+from failover.model.traffic import StatedLoad
 from tests.controller.test_moves_under_faults import command, published, ready
 from tests.controller.test_region_loss_in_virtual_time import PERSON
 from tests.controller.test_second_loss import a_fleet_of_five, five_regions
@@ -68,7 +69,7 @@ def batch_replicas(fleet: AdaptiveFleet) -> list[int]:
 @pytest.mark.parametrize("ending", ["before DNS changes", "soon", "while clients fail"])
 @virtual
 async def test_shed_replicas_come_back_after_the_region_recovers(ending: str) -> None:
-    made = adaptive(confirm_s=6, on_shortage=OnShortage.SHED, tier=1)
+    made = adaptive(confirm_s=6, on_shortage=OnShortage.SHED, tier=1, load=StatedLoad(utilisation=1.0))
     (shop,) = made.applications
     batch = batch_beside(SHOP)
     batch = replace(

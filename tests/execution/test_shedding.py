@@ -7,6 +7,8 @@ from typing import Any
 import pytest
 
 from failover.execution.guards.admission import check_applications
+from failover.execution.guards.guard_context import ReadinessSnapshot
+from failover.execution.guards.scale_rules import _capacity_refusals
 from failover.execution.guards.shed_rules import shed_refusals
 from failover.execution.runs.displaced import displacements
 from failover.execution.runs.fold import fold
@@ -16,8 +18,11 @@ from failover.model.journal import RunOpened
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Mode, OnShortage, Policy, Writers
 from failover.model.steps import ScaleStep, is_shed
+from failover.planner.clients.needs import outlook_of
+from failover.planner.fleet_view import view_fleet
 from tests.execution.worlds import journal, situation
 from tests.planner.fleet import EAST, World, ref
+from tests.planner.test_shed_limits import after_shedding, give_back, with_clients_back
 from tests.planner.test_together import batch, crowded
 
 BATCH = ApplicationName("batch")
@@ -135,3 +140,22 @@ def test_giving_up_replicas_is_no_move_away() -> None:
     assert displacements([run]) == (), "it is not over"
     assert all(step.owner == BATCH and step.workload == ref("batch") for step in sheds(run.plan))
     assert {step.cluster for step in sheds(run.plan)} <= {EAST, "north"}
+
+
+@pytest.mark.parametrize("source_has_left_again", [False, True])
+def test_borrowed_capacity_is_not_returned_if_its_clients_have_come_back(source_has_left_again: bool) -> None:
+    stage = with_clients_back(after_shedding())
+    run = opened(give_back(stage))
+    removal = next(step for step in run.plan.scales if step.after < step.before)
+    if source_has_left_again:
+        stage.published["shop"].remove(EAST)
+    fleet = view_fleet(stage.snapshot, stage.policy, stage.request(RunKind.SYNC))
+    shop = stage.policy.applications[0]
+    outlook = outlook_of(fleet, shop)
+    read = ReadinessSnapshot({}, clients=outlook.clients, needs=outlook.needs)
+    now = replace(situation(), policy=stage.policy, readiness=read)
+    refusals = [refusal.sentence for refusal in _capacity_refusals(removal, run, now)]
+    assert (
+        any("need 6 replicas of deployment/shop/web again" in said for said in refusals)
+        is source_has_left_again
+    )

@@ -44,6 +44,7 @@ from failover.model.service import FailureCause, FailureEvidence, ServiceHealth,
 from failover.model.snapshot import Cordon, Displacement, NeededObject, Reservation, Snapshot
 from failover.model.steps import Step, is_change
 from failover.model.time import Now
+from failover.model.traffic import StatedLoad
 from failover.model.verdict import Judgement, SignalState, SignalView, Verdict, VerdictKind
 from failover.model.zones import DNSName, Publish, Zone, ZoneServer
 from failover.planner import plan
@@ -179,6 +180,9 @@ def dns(
 
 
 def application(name: str = "shop", **more: Any) -> Application:
+    """Unless a test states another load, an application that sheds has no headroom, and so needs its whole demand."""
+    if more.get("on_shortage") is OnShortage.SHED:
+        more.setdefault("load", StatedLoad(utilisation=1.0))
     return Application(
         name=ApplicationName(name),
         workloads=more.pop("workloads", (workload(),)),

@@ -71,7 +71,6 @@ CAUGHT = (
     ("says-replaced", "I11", 6),
     ("no-velocity", "I12", 3),
     ("moves-too-much", "I12", 3),
-    ("sheds-nothing", "I9", 23),
     ("delete-then-create", "I13", 1),
     ("neighbours-record", "I14", 1),
     ("plans-for-a-neighbour", "I14", 1),
@@ -154,6 +153,7 @@ CAUGHT_IN_STORIES = {
     "pays-a-stranger": ("I31", "16-rebuilt-under-its-name"),
     "resolves-what-was-not-sent": ("I45", "114-pager-down-for-a-whole-page"),
     "ignores-checks": ("I55", "55-drain-into-a-failing-cluster"),
+    "sheds-nothing": ("I9", "440000129-sheds-for-a-stated-load"),
 }
 """Mutants that hardly any seed shows: the invariant, and the story in `corpus/` that breaks it."""
 CAUGHT_WITH_SLOW_PODS = {

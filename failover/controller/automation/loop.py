@@ -15,6 +15,7 @@ from failover.controller.automation.drift_repair import DriftRepair, RoutingReco
 from failover.controller.automation.duplicate_cron_jobs import DuplicateCronJobs
 from failover.controller.automation.early_return import EarlyReturn
 from failover.controller.automation.failing_places import FailingPlaces
+from failover.controller.automation.giving_back import GivingBack
 from failover.controller.automation.jobs import DueWork, JobRunner
 from failover.controller.automation.manual_evacuation import with_evacuate_command
 from failover.controller.automation.outage_planner import OutagePlanner
@@ -78,6 +79,7 @@ class AutomationLoop:
         self._prescaling = PreScalingJob(context, self._places, pace.keeps_prepared_s)
         self._drift, self._routing_records = DriftRepair(context), RoutingRecordRepair(context)
         self._returns, self._return_runner = EarlyReturn(context), JobRunner(context, on_opened)
+        self._giving_back = GivingBack(context)
         self._pending_objects = PendingObjects(context)
         self._suspender, self._address_runner = AddressSuspender(context, on_opened), JobRunner(context)
         self.priority = SuspensionPriority(context, pace.tick_s)
@@ -96,6 +98,7 @@ class AutomationLoop:
         if self.priority.delays_decisions:
             return
         self._return_runner.consider(self._returns)
+        self._return_runner.consider(self._giving_back)
         self._prescaling.note_needs()
         if runner.busy:
             for key, (case, _) in self._considered.items():

@@ -498,6 +498,7 @@ class Context:
             unproven=self.releases.unproven,
             databases=self.databases.states(now),
             services=self.services.failing(),
+            served_mono=self.services.served_borrowers(),
             requests_per_s=self.traffic.requests_per_s(),
             uncovered_names=self.checks.uncovered(),
             objects=tuple(

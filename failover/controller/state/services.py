@@ -16,7 +16,7 @@ from failover.health.service.onset import GAP_S, HIDDEN_S, Onset, after_stall
 from failover.health.service.suspension import SuspensionRule
 from failover.model.checks import CheckFinding
 from failover.model.ids import ApplicationName, ClusterName, Subject
-from failover.model.policy import Application, Policy, TrafficOrder
+from failover.model.policy import Application, OnShortage, Policy, TrafficOrder
 from failover.model.service import ApplicationHealth, ApplicationPlace, ServiceHealth, ServiceState
 from failover.model.time import Now
 from failover.model.verdict import Judgement, Verdict
@@ -80,6 +80,21 @@ class Services:
             if seen.expected or seen.empty
         )
         return {place: one for place, one in values if one.state is ServiceState.FAILING}
+
+    def served_borrowers(self) -> dict[ApplicationPlace, float]:
+        """When a check last passed, in the places where an application with `onShortage: shed` is seen to serve.
+
+        Empty unless clients were moved, since only then does a plan ask.
+        """
+        history, passed = self._from.history, {}
+        moved = {name for _, name in history.away} | {name for name, _ in history.suspensions}
+        for application in self._from.policy.applications:
+            if application.on_shortage is OnShortage.SHED and application.name in moved:
+                for cluster in self.published(application.name):
+                    value = self.of(application.name, cluster)
+                    if value.is_seen_to_serve and value.passed_mono is not None:
+                        passed[application.name, cluster] = value.passed_mono
+        return passed
 
     def _suspects(
         self, failed_checks: Iterable[ApplicationPlace], now: float

@@ -12,7 +12,7 @@ from failover.execution.guards.admission import is_automatic
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.ready_capacity import capacity_floor_refusal, unreached_cluster_refusal
 from failover.execution.guards.rules import refuse
-from failover.execution.guards.shed_rules import shed_refusals
+from failover.execution.guards.shed_rules import give_back_refusals, shed_refusals
 from failover.execution.runs.borrowed_capacity import need_without_borrowed
 from failover.model.changes import Intent, ScaleChange
 from failover.model.ids import ClusterName
@@ -167,6 +167,7 @@ def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> It
         yield refuse("still-answered", situation.readiness.answered, application=application.name)
     yield from unreached_cluster_refusal(application, run.plan, situation)
     yield from _redirected_clients_refusal(step, application, situation)
+    yield from give_back_refusals(step, run, situation)
     clients, need = situation.readiness.clients, situation.readiness.needs.get(step.workload)
     drained = run.plan.run_kind is RunKind.DRAIN
     if not drained and clients is not None and clients.known and need is not None and need.follows_names:

@@ -7,12 +7,17 @@ from collections.abc import Iterator
 
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
+from failover.execution.runs.fold import AUTOMATION
 from failover.model.ids import ApplicationName
-from failover.model.plan import ApplicationPlan, Plan
+from failover.model.journal import Run
+from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, Mode, OnShortage
 from failover.model.reasons import Refusal
 from failover.model.step_names import step_name
 from failover.model.steps import ScaleStep, is_shed
+from failover.model.values import replace
+from failover.planner.clients.replica_load import AFTER_OVERLOAD
+from failover.planner.clients.service import service
 
 
 def plan_shed_refusals(
@@ -39,6 +44,17 @@ def shed_refusals(
     reasons = _reasons_against_shed(step, plan, asking, owner, automatic)
     for sentence in reasons:
         yield refuse("shed", f"{step_name(step)}: {sentence}", application=step.application)
+
+
+def give_back_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> Iterator[Refusal]:
+    """Refuses a removal by which automation returns borrowed capacity, if DNS now sends clients who need it (I61)."""
+    clients, need = situation.readiness.clients, situation.readiness.needs.get(step.workload)
+    if (run.actor, run.plan.run_kind) != (AUTOMATION, RunKind.SYNC) or clients is None or need is None:
+        return
+    at_usual_load = service(clients.observed, replace(need, load=AFTER_OVERLOAD), {}, floor=100)
+    if step.after < (least := at_usual_load.least.get(step.cluster, 0)):
+        sentence = f"the clients that DNS sends to cluster {step.cluster} need {least} replicas of {step.workload} again"
+        yield refuse("capacity-floor", sentence, step.cluster, application=step.application)
 
 
 def _find_application(situation: GuardContext, name: ApplicationName | None) -> Application | None:

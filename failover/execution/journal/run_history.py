@@ -139,21 +139,29 @@ class RunHistory:
         return displacements(self.runs)
 
     @cached_property
-    def borrowed(self) -> dict[ApplicationName, list[Shed]]:
-        """By application: the shed replicas of others whose capacity its replacement replicas still use."""
-
-        def added(workload: WorkloadRef, cluster: ClusterName) -> int:
-            record = self.moves.records.get(workload, {}).get(cluster)
-            return record.set_to - record.resting.replicas if record else 0
-
+    def shed(self) -> dict[ApplicationName, list[Shed]]:
+        """By application: the replicas that others have shed for it, and have not got back."""
         found: dict[ApplicationName, list[Shed]] = {}
         for part in (
             one for run in self.runs if run.plan.run_kind.answers_loss for one in run.plan.applications
         ):
             for row in part.sheds:
-                if added(row.workload, row.cluster) < 0 < added(row.made_room_for, row.cluster):
+                if self._added(row.workload, row.cluster) < 0:
                     found.setdefault(part.application, []).append(row)
         return found
+
+    @cached_property
+    def borrowed(self) -> dict[ApplicationName, list[Shed]]:
+        """Those of `shed` whose capacity the application's replacement replicas still use."""
+        found: dict[ApplicationName, list[Shed]] = {}
+        for borrower, rows in self.shed.items():
+            if used := [row for row in rows if self._added(row.made_room_for, row.cluster) > 0]:
+                found[borrower] = used
+        return found
+
+    def _added(self, workload: WorkloadRef, cluster: ClusterName) -> int:
+        record = self.moves.records.get(workload, {}).get(cluster)
+        return record.set_to - record.resting.replicas if record else 0
 
     @cached_property
     def shed_for(self) -> dict[ApplicationName, set[ApplicationName]]:

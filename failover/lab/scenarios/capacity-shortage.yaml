@@ -4,7 +4,7 @@ lab:
   nodes: 1
   node: {cpu: "32", memory: 128Gi, pods: "20"}
   applications:
-    - [shop, 1, 24, auto, {policy: {tier: 1, onShortage: shed, survives: region}}]
+    - [shop, 1, 24, auto, {policy: {tier: 1, onShortage: shed, load: {utilisation: 100}, survives: region}}]
     - [thumbnails, 1, 24, auto, {policy: {tier: 9, onShortage: partial}}]
 steps:
   - wait-healthy

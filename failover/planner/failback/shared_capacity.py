@@ -36,7 +36,7 @@ def plan_failbacks(
         found[first[0].name] = plan_failback(fleet, first[0], capacity, first[1])
     returns = [found[one.name] for one in applications]
     waiting = list(_waiting_for_capacity(fleet, returns))
-    parts = [_hand_over_capacity(fleet, one, waiting, capacity) for one in returns]
+    parts = [hand_over_capacity(fleet, one, waiting, capacity) for one in returns]
     regained = [row for part in parts for row in part.plan.sheds if row.cluster in fleet.sources]
     return [_with_regained(part, regained, one.withheld) for part, one in zip(parts, returns, strict=True)]
 
@@ -47,7 +47,7 @@ def with_shed_replicas_back(
     """Return the givers' parts, with steps that scale shed workloads back up into the capacity that they free."""
     waiting = [(owner, one) for owner, one in _waiting_for_capacity(fleet, givers) if owner.mode is Mode.AUTO]
     capacity = FleetCapacity(fleet)
-    return [_hand_over_capacity(fleet, one, waiting, capacity) for one in givers]
+    return [hand_over_capacity(fleet, one, waiting, capacity) for one in givers]
 
 
 def _with_regained(
@@ -126,7 +126,7 @@ def _waiting_for_capacity(
             )
 
 
-def _hand_over_capacity(
+def hand_over_capacity(
     fleet: FleetView,
     giver: ApplicationFailback,
     waiting: Sequence[tuple[Application, Target]],

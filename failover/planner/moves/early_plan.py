@@ -14,7 +14,7 @@ from failover.model.values import replace, value_type
 from failover.planner.clients.latest_probes import LatestProbes
 
 COMPARED_SEPARATELY = frozenset(
-    {"now", "judgement", "zones", "inventories", "resting", "databases", "usual", "services"}
+    {"now", "judgement", "zones", "inventories", "resting", "databases", "usual", "services", "served_mono"}
 )
 """All other snapshot fields, including any added later, must be equal. The `usual` replica counts are ignored, because plans that
 respond to a loss never read them.

@@ -54,6 +54,14 @@ class Loss:
 
 
 @value_type
+class ShedLimit:
+    """Other applications shed until a workload has this many replicas: in each cluster, or in all together."""
+
+    by_cluster: Mapping[ClusterName, int] | None = None
+    total: int | None = None
+
+
+@value_type
 class PlacementRequest:
     """One workload whose lost replicas must be placed. Variables of this type are often named `case`.
 
@@ -85,6 +93,8 @@ class PlacementRequest:
     """Candidates whose minimum is what their share of the clients needs."""
     for_peaks: Mapping[ClusterName, int] = field(default_factory=dict)
     """The replicas that candidates get beyond the lost ones, because each may get all clients of the sources."""
+    shed_limit: ShedLimit | None = None
+    """None: other applications may shed for all lost replicas."""
 
     def with_minimums(self, least: Mapping[ClusterName, int]) -> "PlacementRequest":
         """Return a copy in which each cluster gets at least its count in `least`, as far as its maximum allows."""

@@ -305,6 +305,9 @@ def demand_of(
     seeks_one_cluster = case.single and not (case.bound and len(case.candidates) == 1)
     probed = bool(fleet.behind_probe) and any((name, workload.ref) in fleet.behind_probe for name in current)
     named = fleet.may_shed and bool(case.application.dns)  # a name must not lead to an empty cluster
+    by_cluster, in_total = (
+        (borrows.by_cluster, borrows.total) if (borrows := case.shed_limit) else (None, None)
+    )
     return joint.EngineDemand(
         key=case.key,
         tier=case.application.tier,
@@ -316,6 +319,8 @@ def demand_of(
         freed=freed,
         pending=_pending(fleet, workload, current) if fleet.may_shed else None,
         keeps=max(case.least, int(probed or named or workload.ref in fleet.residents)),
+        borrows_at=None if by_cluster is None else {str(name): count for name, count in by_cluster.items()},
+        borrows_up_to=in_total,
     )
 
 

@@ -46,6 +46,7 @@ from failover.model.policy import (
 from failover.model.replicas import ReplicaMode
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step, WaitReadyStep
+from failover.model.traffic import StatedLoad
 from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
 from failover.planner import end_prescaling, plan, survivability
@@ -117,6 +118,8 @@ class App:
             else ()
         )
         more = {"on_shortage": OnShortage.PARTIAL, "together": True, **self.more}
+        if more["on_shortage"] is OnShortage.SHED:  # without headroom, it sheds for its whole demand
+            more.setdefault("load", StatedLoad(utilisation=1.0))
         return Application(name=ApplicationName(self.name), workloads=workloads, dns=names, **more)
 
     @property

@@ -17,6 +17,7 @@ from failover.model.policy import Mode, OnShortage, PlacementRule
 from failover.model.replicas import ReplicaMode
 from failover.model.schedule import Window
 from failover.model.step_share import movable_replicas, running_replicas
+from failover.model.traffic import StatedLoad
 from failover.model.zones import Publish
 from tests.planner.whole.stage import App, Part, Stage
 
@@ -63,6 +64,7 @@ def random_app(dice: Random, name: str, clusters: list[str], tier: int) -> App:
     )
     more = {
         "on_shortage": dice.choice(list(OnShortage)),
+        "load": StatedLoad(),
         "floor": dice.choice((50, 100)),
         "tier": tier,
         "mode": Mode.AUTO,

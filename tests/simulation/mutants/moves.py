@@ -230,7 +230,7 @@ def moves_too_much() -> list[Patch]:
 
 
 def sheds_nothing() -> list[Patch]:
-    return [(adapter, "_shed_candidates", lambda *_: [])]
+    return [(adapter, "may_be_shed_from", lambda *_: False)]
 
 
 # -- the way home ----------------------------------------------------------------------------------------------------------

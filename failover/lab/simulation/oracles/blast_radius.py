@@ -20,7 +20,7 @@ from failover.model.policy import OnShortage, WorkloadRef
 from failover.model.steps import Phase, ScaleStep, Step, WaitReadyStep
 
 from .base import DECISION_DELAY_S, RECENT_INVENTORY_S, UNPLANNED, Oracle, Runs, TrackedRun
-from .shedding import ShedsForTheEarlier
+from .shedding import SHEDDING
 
 HOUR_S, DAY_S = 3600.0, 86400.0
 
@@ -476,4 +476,4 @@ class OneWriter(Oracle):
         )
 
 
-RADIUS = (BlastRadius, CapacityFloor, NewAddressesServe, ShedsForTheEarlier, AddBeforeRemove, OneWriter)
+RADIUS = (BlastRadius, CapacityFloor, NewAddressesServe, *SHEDDING, AddBeforeRemove, OneWriter)

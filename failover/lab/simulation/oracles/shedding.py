@@ -1,16 +1,47 @@
 """Checks shedding in a simulated fleet: scaling down a less important application to free capacity for a more important one.
 
-With `onShortage: shed`, a plan must not leave replicas of `shop` (workload `WEB`) without a cluster while the lower-priority
-application `ledger` (workload `API`) could give up capacity. This is part of I9 in docs/development/invariants.md.
+With `onShortage: shed`, `shop` (workload `WEB`) takes the capacity of the lower-priority application `ledger` (workload
+`API`) that its clients need (I9), no more, and no longer (I61). The needs are stated here again, independently of the
+controller's estimate.
 """
+
+from math import ceil
 
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import API, MAIN_WORKLOADS, WEB
+from failover.lab.simulation.judge import truth
+from failover.lab.simulation.liveness import is_hindered
 from failover.lab.simulation.world import SimulatedWorld
-from failover.model.journal import RunOpened
-from failover.model.policy import OnShortage
+from failover.model.ids import ClusterName
+from failover.model.journal import PersonSaid, RunOpened
+from failover.model.members import Routing
+from failover.model.plan import ApplicationPlan, RunKind
+from failover.model.policy import Mode, OnShortage
+from failover.model.steps import is_shed
 
 from .base import UNPLANNED, Oracle, Runs, TrackedRun
+
+ASSUMED_UTILISATION = 2 / 3
+MEASURED_S = 120.0
+"""A failure may be part of the controller's measurements for this long."""
+
+
+def _shares_now(world: SimulatedWorld) -> dict[str, float]:
+    return truth.shares_of(world, "shop", truth.served_versions(world))
+
+
+def _shares_after(world: SimulatedWorld, run: TrackedRun, part: ApplicationPlan) -> dict[str, float]:
+    """Each cluster's share of the clients of `shop` once the run's sources have none."""
+    planned = [change.after for change in part.records if change.after.record_type.value == "A"]
+    shares = truth.shares_by_cluster(world, planned[-1]) if planned else _shares_now(world)
+    staying = {name: share for name, share in shares.items() if share and name not in run.plan.sources}
+    return {name: share / sum(staying.values()) for name, share in staying.items()}
+
+
+def _replicas_for(world: SimulatedWorld, share: float, demand: float) -> int:
+    """The replicas that carry this share of the clients of `shop`, by the load that the policy states."""
+    utilisation = world.policy.applications[0].load.utilisation or ASSUMED_UTILISATION
+    return ceil(round(share * demand * utilisation, 6))
 
 
 class ShedsForTheEarlier(Oracle):
@@ -19,7 +50,7 @@ class ShedsForTheEarlier(Oracle):
     invariant, about = (
         "I9",
         (
-            "a plan must not leave replicas without a cluster if scaling down a "
+            "a plan must not leave clients without the replicas that they need if scaling down a "
             "lower-priority application would free capacity for them"
         ),
     )
@@ -98,7 +129,7 @@ class ShedsForTheEarlier(Oracle):
         )
 
     def _check_plan(self, run: TrackedRun, at: float) -> None:
-        """If the plan leaves replicas of `shop` unplaced, check that `ledger` keeps at most one replica in each usable cluster."""
+        """Where the plan leaves `shop` too few replicas for its clients, `ledger` may keep at most one replica."""
         shop = self.world.policy.applications[0]
         part = next((item for item in run.plan.applications if item.application == shop.name), None)
         if shop.on_shortage is not OnShortage.SHED or run.plan.run_kind not in UNPLANNED:
@@ -118,6 +149,9 @@ class ShedsForTheEarlier(Oracle):
         )
         if len(self.world.parts) > 1 and placed >= self.world.demand(WEB):
             return  # another part is unplaced, which alone would serve nobody (I40)
+        shares = _shares_after(self.world, run, part)
+        # Once the clients have arrived, the checks may show that fewer replicas serve them.
+        have_moved = _shares_now(self.world).keys().isdisjoint(run.plan.sources)
         for row in part.placements:
             cluster = self.world.clusters[row.cluster]
             if row.workload != WEB or row.cluster in {*run.plan.sources, *self.troubled}:
@@ -127,9 +161,132 @@ class ShedsForTheEarlier(Oracle):
             kept = given.get(
                 (row.cluster, API), cluster.workloads[API].wanted if API in cluster.workloads else 0
             )
+            needed = _replicas_for(
+                self.world, shares.get(row.cluster, 0.0), truth.demand_of(self.world, "shop")
+            )
+            # The name of `ledger` must not lead to an empty cluster.
             self.must(
-                not part.unplaced or kept <= 1,  # its name must not lead to an empty cluster
+                not part.unplaced or row.after >= needed or have_moved or kept <= 1,
                 at,
                 f"run {run.id} finds no capacity for {part.unplaced} replicas of {shop.name}, although it could scale down "
                 f"the {kept} replicas of the lower-priority workload {API} in cluster {row.cluster}",
             )
+
+
+class ShedsOnlyForClients(Oracle):
+    """Once requests of `shop` have failed, its load may have been underestimated, and only the demand is a limit."""
+
+    invariant, about = (
+        "I61",
+        "a plan sheds only for the replicas that a cluster needs for the clients who go there",
+    )
+
+    def see(self, event: trace.Event) -> None:
+        run, world = self.runs.decision(event), self.world
+        if run is None or run.plan.run_kind not in UNPLANNED or len(world.parts) > 1:
+            return
+        for part in run.plan.applications:
+            if part.application == "shop" and part.left_out is None and part.sheds:
+                self._check(run, part, event.at)
+
+    def _check(self, run: TrackedRun, part: ApplicationPlan, at: float) -> None:
+        world, shares = self.world, _shares_after(self.world, run, part)
+        others = world.clusters.keys() - set(run.plan.sources)
+        if any(
+            world.was_failing_within(name, "shop", MEASURED_S) or world.blind_vantages(name)
+            for name in others
+        ):
+            return
+        # Where clients go to the nearest cluster, any one may get all of the sources'.
+        by_location = world.steered is not None and world.steered.records[0].routing is Routing.LATENCY
+        moving = sum(truth.usual_shares(world, "shop").get(name, 0.0) for name in run.plan.sources)
+        shedding = {row.cluster for row in part.sheds}
+        for row in part.placements:
+            if row.workload == WEB and row.cluster in shedding:
+                share = shares.get(row.cluster, 0.0) + (moving if by_location else 0.0)
+                needed = _replicas_for(world, share, part.demand)
+                self.must(
+                    row.after <= needed,
+                    at,
+                    f"run {run.id} sheds for {row.after} replicas of {WEB} in cluster {row.cluster}, whose clients need {needed}",
+                )
+
+
+class ShedReplicasReturn(Oracle):
+    """Counts only time in which `shop` is served as in normal operation, and nothing stops automation."""
+
+    invariant, about = (
+        "I61",
+        "shed replicas return without a command, in mode auto only, once no client needs their capacity",
+    )
+    sees_reads = True
+
+    WITHIN_S = 45.0
+    """Beyond the TTL."""
+
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
+        super().__init__(world, runs)
+        self.shed_to: dict[ClusterName, int] = {}
+        """By cluster: the replicas that shedding has left `ledger`."""
+        self.calm_since, self.paused = 0.0, False
+
+    def see(self, event: trace.Event) -> None:
+        self._note(event)
+        if not self.shed_to:
+            return
+        if isinstance(event, trace.FaultSwitched | trace.ControllerEvent) or not self._is_calm():
+            self.calm_since = event.at
+        for name, count in list(self.shed_to.items()):
+            if self.world.wanted(name, API) != count:
+                self.checked += 1
+                del self.shed_to[name]
+            elif event.at - self.calm_since > self.world.ttl_s("shop") + self.WITHIN_S:
+                self.violated(
+                    event.at, f"ledger still lacks its shed replicas in {name}, although no client needs them"
+                )
+                del self.shed_to[name]
+
+    def _note(self, event: trace.Event) -> None:
+        said = event.entry.entry if isinstance(event, trace.Journaled) else None
+        if isinstance(said, PersonSaid) and said.verb in ("pause", "resume"):
+            self.paused = said.verb == "pause"
+        if isinstance(event, trace.ControllerEvent) and event.what == "restored":
+            self.shed_to.clear()  # the journal may have lost them; `status` then suggests a command (I44)
+        if isinstance(event, trace.Applied) and event.kind == "scale" and event.workload == str(API):
+            step = self.runs.step_of(event.intent)
+            if step is not None and is_shed(step):
+                self.shed_to[step.cluster], self.calm_since = step.after, event.at
+        run = self.runs.decision(event)
+        if run is not None and (run.actor, run.plan.run_kind) == ("automation", RunKind.SYNC):
+            for application in self.world.policy.applications:
+                if application.name in run.plan.changed:
+                    sentence = (
+                        f"the automatic run {run.id} changes {application.name} in mode {application.mode}"
+                    )
+                    self.must(application.mode is Mode.AUTO, event.at, sentence)
+
+    def _is_calm(self) -> bool:
+        world = self.world
+        if self.paused or is_hindered(world) or world.ever_left_out or world.ever_edited or world.deleted:
+            return False
+        if any(application.mode is not Mode.AUTO for application in world.policy.applications):
+            return False
+        if any(not run.closed for run in self.runs.by_id.values()):
+            return False
+        for name in world.clusters:
+            if not world.serves(name) or any(
+                world.was_failing_within(name, app, 0.0) for app in ("", "shop")
+            ):
+                return False
+            if world.ready(name, WEB) < max(world.initial_replicas(name, WEB), world.wanted(name, WEB)):
+                return False
+        by_hand = (
+            write
+            for cluster in world.clusters.values()
+            for write in cluster.scaled_by
+            if write[3] == "kubectl"
+        )
+        return not any(by_hand) and _shares_now(world) == truth.usual_shares(world, "shop")
+
+
+SHEDDING = (ShedsForTheEarlier, ShedsOnlyForClients, ShedReplicasReturn)

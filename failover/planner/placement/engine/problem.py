@@ -133,6 +133,10 @@ class EngineDemand:
     """Replicas at each site that are never shed."""
     pending: Mapping[str, int] | None = None
     """The replicas of `current` that have no node. Shedding these frees no capacity."""
+    borrows_at: Mapping[str, int] | None = None
+    """Lower tiers shed only until the demand has this many replicas at a site, and not at all at other sites. None: no limit."""
+    borrows_up_to: int | None = None
+    """The same for the replicas of all sites together."""
 
 
 @value_type

@@ -1,9 +1,10 @@
 """Sheds (scales down) less important workloads, the `victims`, when a more important tier does not fit.
 
-The lowest tier sheds first, and no more than needed. First the demand (workload) that lacks capacity, the `taker`, is placed as
-if the victims' capacity were free. Then each overloaded site (cluster) sheds replicas one at a time: within a tier, from the
-demand furthest above its minimums, and below minimums only if no demand of the tier is above them. Shed replicas are placed
-elsewhere, if possible, when their own tier is placed. A row is a (demand, site) pair.
+The lowest tier sheds first, and no more than needed. First the demand (workload) that lacks capacity, the `taker`, is
+placed as if the victims' capacity were free, up to its limits for borrowing. Then each overloaded site (cluster) sheds
+replicas one at a time: within a tier, from the demand furthest above its minimums, and below minimums only if no demand
+of the tier is above them. Shed replicas are placed elsewhere, if possible, when their own tier is placed. A row is a
+(demand, site) pair.
 """
 
 from dataclasses import dataclass
@@ -11,7 +12,7 @@ from heapq import heapify, heappop, heappush
 
 import numpy as np
 
-from failover.planner.placement.engine.arrays import Bools, Ints
+from failover.planner.placement.engine.arrays import Bools, Ints, Rows
 from failover.planner.placement.engine.preferences import PlacingContext, place_tier
 from failover.planner.placement.engine.problem import EngineShed
 from failover.planner.placement.engine.repair import SiteIndex
@@ -32,12 +33,14 @@ def shed_for(plan: PlacingContext, index: SiteIndex, demands: Ints) -> list[Shed
     state, prepared = plan.state, plan.state.prepared
     given: list[ShedRecord] = []
     tier = int(prepared.tier[demands[0]])
+    most, forgone = _borrowing_limits(state, demands)
+    state.missing[demands] -= forgone
     for lowest in [int(value) for value in prepared.distinct_tiers[::-1] if value > tier]:
         waiting = demands[(state.missing[demands] > 0) & prepared.may_shed[demands]]
         if not len(waiting):
             break
         rows, _ = rows_of_demands(prepared, waiting)
-        state.most = prepared.aided
+        state.most = most
         sites = np.unique(prepared.site[rows][state.room(rows) > 0])
         state.most = prepared.maximum
         victims = np.concatenate([index.at(int(site)) for site in sites]) if len(sites) else rows[:0]
@@ -50,13 +53,30 @@ def shed_for(plan: PlacingContext, index: SiteIndex, demands: Ints) -> list[Shed
         if not len(victims):
             continue
         pieces = _is_fragmented(state, rows)
-        added = _trial_placement(plan, waiting, rows, victims, pieces)
+        added = _trial_placement(plan, waiting, rows, victims, pieces, most)
         # With a strict spread, the better plan may hold fewer replicas at some rows.
         changed, took = added != 0, added > 0
         state.free[pieces & np.isin(np.arange(len(pieces)), prepared.site[rows[took]])[:, None]] = 0
         state.take_away(rows[changed], -added[changed])
         given += _shed_overload(state, victims, rows[took], added[took])
+    state.missing[demands] += forgone
     return given
+
+
+def _borrowing_limits(state: EngineState, demands: Ints) -> tuple[Rows, Ints]:
+    """Returns the most replicas that shedding may bring each row to, and each demand's missing replicas for which nothing is shed."""
+    prepared = state.prepared
+    most, forgone = prepared.aided, np.zeros(len(demands), dtype=np.int64)
+    for position, number in enumerate(demands.tolist()):
+        demand = prepared.demands[number]
+        if demand.borrows_up_to is not None:
+            forgone[position] = np.clip(demand.replicas - demand.borrows_up_to, 0, state.missing[number])
+        if demand.borrows_at is not None:
+            most = most.copy() if most is prepared.aided else most
+            for row in range(prepared.start[number], prepared.start[number + 1]):
+                limit = demand.borrows_at.get(prepared.sites[prepared.site[row]].name, 0)
+                most[row] = min(most[row], max(limit, state.held[row]))
+    return most, forgone
 
 
 def _scheduled_replicas(state: EngineState, rows: Ints) -> Ints:
@@ -65,7 +85,9 @@ def _scheduled_replicas(state: EngineState, rows: Ints) -> Ints:
     return held
 
 
-def _trial_placement(plan: PlacingContext, waiting: Ints, rows: Ints, victims: Ints, pieces: Bools) -> Ints:
+def _trial_placement(
+    plan: PlacingContext, waiting: Ints, rows: Ints, victims: Ints, pieces: Bools, most: Rows
+) -> Ints:
     """Returns the replicas that each row would gain or lose if the victims' capacity were free. Leaves the state unchanged.
 
     `pieces` marks the free resources that are too fragmented to use.
@@ -79,7 +101,7 @@ def _trial_placement(plan: PlacingContext, waiting: Ints, rows: Ints, victims: I
         * (_scheduled_replicas(state, victims) - prepared.keeps[of]).astype(np.int64)[:, None]
     )
     np.add.at(state.free, prepared.site[victims], capacity)
-    state.most = prepared.aided
+    state.most = most
     place_tier(plan, waiting)
     state.most = prepared.maximum
     added: Ints = (state.held[rows] - before.held).astype(np.int64)

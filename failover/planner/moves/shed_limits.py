@@ -1,0 +1,107 @@
+"""Limits shedding to the replicas without which the borrower's clients would fail.
+
+The borrower is the application with `onShortage: shed`. It takes free capacity for its whole demand, and other
+applications' capacity only up to its `ShedLimit`.
+
+For example, three full clusters run 4 replicas of `shop` each, at a utilisation of 75 %, and one is lost. Each of the
+others gets half of the clients, who need 1/2 * 12 * 0.75 = 4.5 replicas. So the limit is 5. If clients are then
+measured to fail there, the load was underestimated, and the limit rises to what the usual load takes: 1/2 * 12 = 6.
+"""
+
+from collections.abc import Sequence
+from datetime import timedelta
+from math import ceil
+
+from failover.model.ids import ClusterName
+from failover.model.plan import ApplicationPlan
+from failover.model.policy import Application
+from failover.model.values import replace
+from failover.planner.clients.estimate import Shares
+from failover.planner.clients.needs import clients_in, need_of, outlook_of
+from failover.planner.clients.replica_load import AFTER_OVERLOAD
+from failover.planner.clients.service import service_at
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.losses import PlacementRequest, ShedLimit
+
+LIMITED = (
+    "other applications are scaled down only for the replicas without which clients would fail; "
+    "more follow if clients are measured to fail"
+)
+
+
+def with_shed_limits(
+    fleet: FleetView,
+    application: Application,
+    cases: Sequence[PlacementRequest],
+    unlimited: ApplicationPlan,
+) -> tuple[PlacementRequest, ...]:
+    """The requests with their limits. `unlimited` sheds for the whole demand, and shows where DNS would send clients.
+
+    The estimate cannot tell what an application needs whose clients do not come through DNS, so that one has no limit.
+    """
+    clients = clients_in(fleet, application).after(
+        zip(unlimited.record_zones, unlimited.records, strict=True)
+    )
+    outlook = replace(outlook_of(fleet, application), clients=clients)
+    # A source whose zone cannot be changed now will still lose its clients.
+    shares = outlook.without(fleet.sources)
+    if not clients.known or not shares:
+        return tuple(cases)
+    is_overloaded = bool(outlook.overloaded())
+    served = set[ClusterName]() if is_overloaded else _seen_to_serve(fleet, application, shares)
+    notes, limited = [LIMITED] if unlimited.sheds and not is_overloaded else [], []
+    for case in cases:
+        # A cluster serves nobody without its single writer, or without its count of a `replicas: each` workload.
+        if case.single or case.each:
+            limited.append(case)
+            continue
+        need = need_of(fleet, application, case.workload, case.loss.demand)
+        if is_overloaded:
+            need = replace(need, load=AFTER_OVERLOAD)
+        elif need.load.collapses:
+            # Collapsed replicas may fail the cluster's probe too, and then no later plan could add any there.
+            need = replace(need, load=replace(need.load, utilisation=need.load.cautious_utilisation))
+        service = service_at(clients, need, {}, shares, floor=application.floor)
+        if service.supply.pooled:
+            total = 0 if served == shares.keys() else ceil(need.load.utilisation * service.supply.demand)
+            limit = ShedLimit(total=max(total, case.loss.kept + _lacking_to_be_whole(case, shares)))
+        else:
+            needed = {name: 0 if name in served else count for name, count in service.least.items()}
+            limit = ShedLimit(by_cluster={name: max(count, case.least) for name, count in needed.items()})
+        limited.append(replace(case, shed_limit=limit, notes=(*case.notes, *notes)))
+    return tuple(limited)
+
+
+def _lacking_to_be_whole(case: PlacementRequest, shares: Shares) -> int:
+    """The replicas without which clusters that get clients would run only a part of the application."""
+    running = (state.wanted for name, (_, state) in case.candidates.items() if name in shares)
+    return sum(max(0, case.least - count) for count in running)
+
+
+def _seen_to_serve(fleet: FleetView, application: Application, shares: Shares) -> set[ClusterName]:
+    """The clusters that have these shares already, and have passed a check since the last moved client arrived."""
+    snapshot, name = fleet.snapshot, application.name
+    suspended = [snapshot.suspensions[name, cluster] for cluster in fleet.suspended(application)]
+    moved_at = [suspension.changed_at for suspension in suspended]
+    for move in snapshot.displacements:
+        for source in move.plan.sources if name in move.moved else ():
+            # If the move took over a suspension, the clients had left with that.
+            earlier = snapshot.suspensions.get((name, source))
+            moved_at.append(earlier.since if earlier and earlier.run == move.run else move.finished_at)
+    # The plan's view shows its suspended sources as published.
+    gone = [suspension.cluster for suspension in suspended if not suspension.percent]
+    if not moved_at or outlook_of(fleet, application).without(gone) != shares:
+        return set()
+    arrived_at = max(moved_at) + timedelta(seconds=longest_ttl_s(fleet, application))
+    served = set()
+    for cluster in shares:
+        passed_mono = snapshot.served_mono.get((name, cluster))
+        if passed_mono is not None and snapshot.now.wall_of(passed_mono) >= arrived_at:
+            served.add(cluster)
+    return served
+
+
+def longest_ttl_s(fleet: FleetView, application: Application) -> int:
+    """How long resolvers may keep an answer for the application's DNS names."""
+    names = clients_in(fleet, application).names
+    return max((max(held.ttl, name.ttl) for name, held in names.items()), default=0)
