@@ -9,7 +9,6 @@ from dataclasses import replace
 from math import inf
 
 from failover.controller.automation.attempts import Attempts
-from failover.controller.automation.early_return import starves_others
 from failover.controller.automation.failing_places import Cause, FailingPlaces, ReplicaCall, is_suspected
 from failover.controller.automation.jobs import AutomationJob, Proposal
 from failover.controller.automation.outages import domain_of
@@ -39,8 +38,6 @@ REPLAN_PAUSES, TOP_UP_PAUSES = (1.0, 30.0), (30.0, 900.0)
 TRIAL_PAUSES = (120.0, 3600.0)
 """From the stop of a standby to its next start for the same failure. By then its pods may be able to start, or do better."""
 REMOVAL_RETRY_S = 5.0
-BORROWED_KEPT_S = 60.0
-"""Unneeded replicas stay at most this long while clients fail for lack of the replicas that were shed for them."""
 OVERLOAD_KEPT_FACTOR, OVERLOAD_KEPT_MAX_S, OVERLOAD_MEMORY_S = 4, 86400.0, 7 * 86400.0
 """Each earlier overload of the last week multiplies the time for which a cluster keeps the replicas for the present one."""
 NOT_PRESCALED = refuse("mode", "the application is not pre-scaled")
@@ -236,8 +233,6 @@ class PreScalingJob(AutomationJob[Work]):
                 recent = (wall - run.opened_at).total_seconds() < OVERLOAD_MEMORY_S
                 if recent and run.id not in standing_ids and overloaded & scaled_up_places(run.plan):
                     kept_s = min(kept_s * OVERLOAD_KEPT_FACTOR, OVERLOAD_KEPT_MAX_S)
-        if starves_others(context, name):
-            kept_s = min(kept_s, BORROWED_KEPT_S)
         if name in history.relieved_at or any(place[0] == name for place in history.suspensions):
             # After an address has returned, resolvers keep the old answer for its TTL.
             applications = (
