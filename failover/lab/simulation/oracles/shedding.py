@@ -17,11 +17,14 @@ from failover.model.journal import PersonSaid, RunOpened
 from failover.model.members import Routing
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Mode, OnShortage
+from failover.model.records import RecordType
 from failover.model.steps import is_shed
+from failover.model.suspensions import AddressReason
 
 from .base import UNPLANNED, Oracle, Runs, TrackedRun
 
 ASSUMED_UTILISATION = 2 / 3
+HOUR_S = 3600.0
 MEASURED_S = 120.0
 """A failure may be part of the controller's measurements for this long."""
 
@@ -31,9 +34,13 @@ def _shares_now(world: SimulatedWorld) -> dict[str, float]:
 
 
 def _shares_after(world: SimulatedWorld, run: TrackedRun, part: ApplicationPlan) -> dict[str, float]:
-    """Each cluster's share of the clients of `shop` once the run's sources have none."""
-    planned = [change.after for change in part.records if change.after.record_type.value == "A"]
-    shares = truth.shares_by_cluster(world, planned[-1]) if planned else _shares_now(world)
+    """Each cluster's share of the clients of `shop` once the run's sources have none. Some may go outside the fleet."""
+    shares = _shares_now(world)
+    for held in (change.after for change in part.records):
+        if held.steered:  # its values are the clusters' names
+            shares = {value: float(share) for value, share in held.shares().items()}
+        elif held.record_type is RecordType.A:
+            shares = truth.shares_by_cluster(world, held)
     staying = {name: share for name, share in shares.items() if share and name not in run.plan.sources}
     return {name: share / sum(staying.values()) for name, share in staying.items()}
 
@@ -150,6 +157,11 @@ class ShedsForTheEarlier(Oracle):
         if len(self.world.parts) > 1 and placed >= self.world.demand(WEB):
             return  # another part is unplaced, which alone would serve nobody (I40)
         shares = _shares_after(self.world, run, part)
+        # The replicas of a cluster that the policy has taken out of the name look like a reserve.
+        delisted = (name for application, name in self.world.ever_edited if application == shop.name)
+        demand = truth.demand_of(self.world, "shop") - sum(
+            self.world.initial_replicas(name, WEB) for name in delisted
+        )
         # Once the clients have arrived, the checks may show that fewer replicas serve them.
         have_moved = _shares_now(self.world).keys().isdisjoint(run.plan.sources)
         for row in part.placements:
@@ -161,9 +173,7 @@ class ShedsForTheEarlier(Oracle):
             kept = given.get(
                 (row.cluster, API), cluster.workloads[API].wanted if API in cluster.workloads else 0
             )
-            needed = _replicas_for(
-                self.world, shares.get(row.cluster, 0.0), truth.demand_of(self.world, "shop")
-            )
+            needed = _replicas_for(self.world, shares.get(row.cluster, 0.0), demand)
             # The name of `ledger` must not lead to an empty cluster.
             self.must(
                 not part.unplaced or row.after >= needed or have_moved or kept <= 1,
@@ -197,19 +207,30 @@ class ShedsOnlyForClients(Oracle):
             for name in others
         ):
             return
+        if self._suspension_was_undone(at):
+            return
         # Where clients go to the nearest cluster, any one may get all of the sources'.
         by_location = world.steered is not None and world.steered.records[0].routing is Routing.LATENCY
         moving = sum(truth.usual_shares(world, "shop").get(name, 0.0) for name in run.plan.sources)
+        # The demand is that of the clients in the fleet: no replica has ever served the others.
+        in_fleet = sum(shares.get(name, 0.0) for name in world.clusters) or 1.0
         shedding = {row.cluster for row in part.sheds}
         for row in part.placements:
             if row.workload == WEB and row.cluster in shedding:
-                share = shares.get(row.cluster, 0.0) + (moving if by_location else 0.0)
+                share = shares.get(row.cluster, 0.0) / in_fleet + (moving if by_location else 0.0)
                 needed = _replicas_for(world, share, part.demand)
                 self.must(
                     row.after <= needed,
                     at,
                     f"run {run.id} sheds for {row.after} replicas of {WEB} in cluster {row.cluster}, whose clients need {needed}",
                 )
+
+    def _suspension_was_undone(self, at: float) -> bool:
+        """For an hour after that, the replicas count as having failed under other clusters' clients."""
+        shop = self.world.policy.applications[0]
+        recent = (run for run in self.runs.by_id.values() if at - run.at < HOUR_S)
+        orders = (change.order for run in recent for change in run.plan.addresses.get(shop.name, ()))
+        return any(order.reason is AddressReason.UNDO for order in orders)
 
 
 class ShedReplicasReturn(Oracle):
