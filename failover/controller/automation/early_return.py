@@ -2,7 +2,7 @@
 
 That happens at once while clients fail elsewhere. Otherwise it happens only after a brief outage or the application's own,
 or while clients fail for lack of the replicas that were shed for it.
-It never happens where one cluster is active. `execution/guards/return_rules.py` holds the waits and limits.
+It never happens where one cluster is active. `planner/suspensions/returning.py` holds the rule for the return.
 """
 
 from collections import defaultdict
@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from math import inf
 
+from failover.controller.automation.address_situation import address_situation
 from failover.controller.automation.attempts import Attempts
 from failover.controller.automation.jobs import AutomationJob, Proposal
 from failover.controller.automation.outages import domain_of
@@ -29,9 +30,10 @@ from failover.model.plan import RunKind, releases_stuck
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, TrafficOrder
 from failover.model.steps import is_change
+from failover.model.suspensions import AddressOrder, AddressReason
+from failover.model.values import replace
 from failover.planner import plan as make_plan
-from failover.planner.desired.versions import why_other_version
-from failover.planner.placement.eligibility import cordon_of
+from failover.planner.suspensions.returning import decide_return
 
 BRIEF = timedelta(minutes=2)
 """An outage was brief if the checks passed again this soon after its move began."""
@@ -116,50 +118,45 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
         own = [name for name in sources if name in application.clusters]
         if self.context.checks.duty(application.name).unlisted.issuperset(own):
             return None  # no client would return
-        if not all(
-            self._is_fit(application, name) and not any(return_refusals(application, name, situation))
-            for name in own
-        ):
-            return None
         if has_one_active_cluster(self.context, application):
             return None
-        needed = clients_fail_elsewhere(application, own[0], situation)
-        if needed or (
-            _is_simple_to_undo(application, runs, situation)
-            and (
-                _was_passing_fault(application, own, runs, situation)
-                or starves_others(self.context, application.name)
-            )
-        ):
-            return DueReturn(application=application.name, sources=sources, at_once=needed)
-        return None
-
-    def _is_fit(self, application: Application, cluster: ClusterName) -> bool:
-        """Whether the cluster has ready replicas, and is not cordoned."""
-        context, observed = self.context, self.context.observed
-        running = [
-            ref for ref in application.workloads_at(cluster) if observed.requested_replicas(cluster, ref)
-        ]
-        return (
-            (bool(running) or not application.entries)
-            and all(observed.ready_at(cluster, ref) for ref in running)
-            and cordon_of(context.policy.fleet.cluster(cluster), context.operator_state.cordons) is None
+        if any(any(return_refusals(application, name, situation)) for name in own):
+            return None
+        is_left_to_a_person = not _is_simple_to_undo(application, runs, situation) or not (
+            _was_passing_fault(application, own, runs, situation)
+            or starves_others(self.context, application.name)
         )
+        if is_left_to_a_person and not clients_fail_elsewhere(application, own[0], situation):
+            return None
+        reasons = self._reasons_to_return(application, own)
+        at_once = AddressReason.NEEDED in reasons
+        if not reasons or (is_left_to_a_person and not at_once):
+            return None
+        return DueReturn(application=application.name, sources=sources, at_once=at_once)
 
-    def _with_fit_version(self, returns: Sequence[DueReturn]) -> frozenset[ApplicationName]:
-        """The applications that would return to the desired version, or whose clients fail elsewhere."""
-        fleet, due = fleet_as_sent(self.context), {one.application: one for one in returns}
-        return frozenset(
-            application.name
-            for application in fleet.policy.applications
-            if (one := due.get(application.name))
-            if one.at_once or not any(why_other_version(fleet, application, name) for name in one.sources)
-        )
+    def _reasons_to_return(
+        self, application: Application, clusters: Sequence[ClusterName]
+    ) -> set[AddressReason]:
+        """Asks the rule for the return about each cluster. Empty if one of them has to wait."""
+        facts = address_situation(self.context, fleet_as_sent(self.context), application)
+        places = [place for place in facts.places if place.cluster in clusters]
+        # A failback first restores the baseline of an autoscaler that has shrunk for want of clients.
+        restored = {
+            (cluster, ref): max(count, facts.outlook.needs[ref].resting.get(cluster, 0))
+            for (cluster, ref), count in facts.outlook.ready.items()
+            if count
+            and cluster in clusters
+            and ref in facts.outlook.needs
+            and facts.outlook.needs[ref].autoscaled
+        }
+        facts = replace(facts, outlook=replace(facts.outlook, ready={**facts.outlook.ready, **restored}))
+        decisions = [decide_return(facts, place, place.absence) for place in places if place.absence]
+        reasons = [decision.reason for decision in decisions if isinstance(decision, AddressOrder)]
+        return set(reasons) if len(reasons) == len(decisions) else set()
 
     async def plan(self, returns: tuple[DueReturn, ...]) -> Proposal | None:
         context, sources, at_once = self.context, returns[0].sources, returns[0].at_once
-        if not (names := self._with_fit_version(returns)):
-            return None
+        names = frozenset(due.application for due in returns)
         reason = f"{', '.join(sources)} has recovered" + (", and clients fail elsewhere" if at_once else "")
         abort = AbortRequested(actor=AUTOMATION, reason=reason, gives_way_to="failback")
         if waiting := [

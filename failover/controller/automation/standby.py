@@ -1,17 +1,22 @@
-"""Moves an adaptive application from its only active cluster to a standby, once a comparison shows that the standby is better.
+"""Moves an adaptive application from its only active cluster to a standby, as soon as the checks show that the standby does better.
 
 Pre-scaling starts the standby, and stops it again if no move follows. Only a person takes the move back.
 """
 
 from collections.abc import Collection, Iterator
+from fractions import Fraction
 
 from failover.controller.automation.failing_places import FailingPlaces
 from failover.controller.automation.outages import Outage
+from failover.controller.decisions.addresses import fleet_as_sent
 from failover.controller.state.context import Context
 from failover.execution.guards.standby_rules import worse_than_standby
 from failover.model.dns_names import absolute_name
+from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application
+from failover.model.service import ServiceReader
+from failover.planner.clients.needs import outlook_of
 from failover.planner.fleet_view import published_values
 from failover.planner.records.clients import clients_of
 from failover.planner.target.cluster_replicas import replicas_by_cluster
@@ -23,7 +28,9 @@ def standby_moves(context: Context, places: FailingPlaces, known: Collection[Out
         (name, cluster)
         for name, values in places.adaptive_values().items()
         for cluster, value in values.items()
-        if value.outlier and value.has_clients and cluster in context.policy.fleet.region_of
+        if value.failure_for(ServiceReader.SUSPENSION)
+        and value.has_clients
+        and cluster in context.policy.fleet.region_of
         if not any(cluster in one.sources and one.applications in ((), (name,)) for one in known)
     ]
     if not outliers:
@@ -31,7 +38,12 @@ def standby_moves(context: Context, places: FailingPlaces, known: Collection[Out
     situation, fleet = context.guard_context(), context.policy.fleet
     for name, cluster in outliers:
         failure = worse_than_standby(name, cluster, situation)
-        if failure is not None and has_one_active_cluster(context, context.policy.application(name)):
+        application = context.policy.application(name)
+        if (
+            failure is not None
+            and has_one_active_cluster(context, application)
+            and _standby_carries(context, application, cluster)
+        ):
             seen = failure.seen_since(situation.now.mono - fleet.timing.evidence_max_age_s)
             yield Outage(
                 region=fleet.region_of[cluster],
@@ -41,6 +53,16 @@ def standby_moves(context: Context, places: FailingPlaces, known: Collection[Out
                 failing_percent=min(90, int(failure.percent) // 10 * 10) or 1,
                 quiet=len(seen) < fleet.quorum,
             )
+
+
+def _standby_carries(context: Context, application: Application, active: ClusterName) -> bool:
+    """Whether some other cluster has the ready replicas for all clients. The move must not rely on more: it may be for good."""
+    outlook = outlook_of(fleet_as_sent(context), application)
+    estimates = (outlook.with_shares({name: Fraction(1)}) for name in application.clusters if name != active)
+    return any(
+        predicted.failing < 1 and not any(own.overloaded for own in predicted.clusters.values())
+        for predicted in estimates
+    )
 
 
 def has_one_active_cluster(context: Context, application: Application) -> bool:

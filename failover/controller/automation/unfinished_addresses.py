@@ -1,4 +1,4 @@
-"""Completes suspensions and restores that reached only some providers, and ends those that the policy no longer asks for."""
+"""Completes suspensions and restores that reached only some providers."""
 
 from collections.abc import Callable, Iterator
 from math import inf
@@ -8,9 +8,7 @@ from failover.controller.decisions.addresses import order_addresses
 from failover.controller.state.context import Context
 from failover.model.endpoints import endpoint_values
 from failover.model.policy import Application
-from failover.model.service import VERDICT_CAUSES
-from failover.model.suspensions import AddressOrder, AddressReason, Suspension, why_not_adaptive
-from failover.model.values import replace
+from failover.model.suspensions import AddressOrder, Suspension, why_not_adaptive
 
 LOOK_EVERY_S = 2.0
 
@@ -48,31 +46,10 @@ class UnfinishedAddresses:
                 sentence=f"the change of run {one.run} has not reached every name",
                 failing_share=one.failing_share,
             )
-            if one.percent < 100 and (why := why_not_adaptive(application, single)):
-                if self._has_recovered(one):
-                    yield replace(order, percent=100, reason=AddressReason.RECOVERED, sentence=why.sentence)
-                elif self._others_are_down(application, one):
-                    yield replace(
-                        order,
-                        percent=100,
-                        reason=AddressReason.NEEDED,
-                        sentence="the other clusters are down",
-                    )
-            elif not one.settled or (not one.percent and self._is_published(application, one)):
+            if one.percent < 100 and why_not_adaptive(application, single):
+                continue  # it only returns now
+            if not one.settled or (not one.percent and self._is_published(application, one)):
                 yield order
-
-    def _has_recovered(self, one: Suspension) -> bool:
-        context = self._context
-        verdict, health = context.judgement.of_cluster(one.cluster), context.services.of(*one.place)
-        return verdict is not None and verdict.serves and not health.failures
-
-    def _others_are_down(self, application: Application, one: Suspension) -> bool:
-        others = (
-            self._context.services.of(one.application, name)
-            for name in application.clusters
-            if name != one.cluster
-        )
-        return all(other.cause in VERDICT_CAUSES for other in others if other.has_clients)
 
     def _is_published(self, application: Application, one: Suspension) -> bool:
         """Whether a name has the address beside others: its zone was unreadable, or its owner has enabled the record again."""

@@ -1,12 +1,14 @@
 """Plans, checks and opens the runs that suspend and restore addresses. They wait for no other run."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 
 from failover.controller.decisions.open_run import open_run
 from failover.controller.runs.client_needs import with_needs
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import automation_blockers
 from failover.execution.guards.guard_context import GuardContext, ReadinessSnapshot
+from failover.execution.guards.harm_rules import address_harm_refusal
 from failover.execution.guards.rules import refuse
 from failover.execution.guards.suspension_rules import limit_refusals, order_refusals, readiness_refusals
 from failover.execution.runs.address_runs import earlier_order_refusal, records_sent_since
@@ -127,9 +129,13 @@ def _part(
     ready = {at: count for at, count in reading.last_ready.items() if fleet.fresh(at[0])}
     situation = replace(situation, readiness=replace(reading, ready=ready))
     keys = (name.key for one in changes for name in one.names)
-    refusal = next(limit_refusals(changes, situation, keys), None) or next(
-        readiness_refusals(changes, part.plan.zoned_records(), application, situation), None
+    records = part.plan.zoned_records()
+    refusals = chain(
+        limit_refusals(changes, situation, keys),
+        readiness_refusals(changes, records, application, situation),
+        address_harm_refusal(changes, records, application, situation),
     )
+    refusal = next(refusals, None)
     if refusal is None:
         return part
     # The last order may be the only one too many. Outliers yield to dead endpoints.

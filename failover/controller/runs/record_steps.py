@@ -267,9 +267,12 @@ class RecordSteps:
             one.before and set(one.before.answered) - set(one.after.answered) for one in step.changes
         )
         if not needs_ready_replicas(run.plan):
-            applications = (one for one in self._context.policy.applications if one.name == step.application)
-            holds = removes and any(waits_for_floor(run.plan, one) for one in applications)
-            asked = holds or may_harm(run.plan, step.changes, self._context.guard_context())
+            asked = any(
+                (removes and waits_for_floor(run.plan, application))
+                or may_harm(run.plan, application, step.changes, self._context.guard_context())
+                for application in self._context.policy.applications
+                if application.name == step.application
+            )
             if not asked:
                 return NO_READINESS
             reading = self._reader.as_last_read(run, step.application)

@@ -11,7 +11,7 @@ from failover.model.checks import host_of
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.name_samples import NameSample
 from failover.model.observation import Observation, Outcome, Signal
-from failover.model.policy import Application, Policy, TrafficOrder
+from failover.model.policy import Application, Policy
 from failover.model.verdict import Vote
 
 
@@ -62,8 +62,6 @@ class CheckIntake:
                 observation
             )
             meaning = context.checks.take(observation, at_mono, counts=counts)
-            if counts and cluster and meaning is not None and application.traffic is TrafficOrder.ADAPTIVE:
-                context.strain[application.name, cluster].take(observation, at_mono, served=meaning)
         if by_name and self._measures_clients:
             self._keep_sample(application, observation, at_mono, suspect, meaning)
 

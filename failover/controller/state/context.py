@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -42,7 +41,6 @@ from failover.execution.runs.object_ledger import ObjectLedger
 from failover.execution.runs.reservations import busy_applications, reservations
 from failover.execution.runs.step_gate import StepClearance, may_go
 from failover.health import HealthState, after_clock_jump
-from failover.health.strain import StrainGauge
 from failover.model.backups import BackupState
 from failover.model.baseline_records import Spares
 from failover.model.errors import Conflict, StoreError
@@ -114,7 +112,6 @@ class Context:
     """The highest journal head that vantages have proven to know (see `journal_heads`)."""
     doubt: str = ""
     refusals: dict[str, tuple[Refusal, ...]] = field(default_factory=dict)
-    strain: dict[ApplicationPlace, StrainGauge] = field(default_factory=lambda: defaultdict(StrainGauge))
     suspension_waits: Mapping[ApplicationPlace, SuspensionWait] = field(default_factory=dict)
     blocked_steps: BlockedSteps = field(default_factory=BlockedSteps)
     failing_waits: dict[tuple[RunId, StepId], str] = field(default_factory=dict)

@@ -4,31 +4,38 @@ The plan may be minutes old by then. For example, it moves `shop` from `east` to
 failed. The check therefore uses the latest probes and replica counts.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
 
 from failover.execution.guards.evidence import still_failing
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.fold import AUTOMATION
-from failover.model.ids import ClusterName
+from failover.model.ids import ClusterName, ZoneName
 from failover.model.journal import Run
 from failover.model.plan import Plan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, ZoneChange
 from failover.model.service import ServiceReader
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
+from failover.model.suspensions import AddressChange, Suspension
+from failover.model.values import replace
+from failover.planner.clients.outlook import Outlook
+from failover.planner.clients.replica_load import ReplicaLoad
 from failover.planner.clients.served_shares import ServedShares
 
-RECOVERED_READY_SHARE = Fraction(9, 10)
-"""All the replicas that a cluster's clients need, apart from rounding."""
+AFTER_RECOVERY = ReplicaLoad(utilisation=Fraction(9, 10))
+"""Once an outage is over, nothing justifies loading the other clusters' replicas more than usual, apart from rounding."""
 
 
-def may_harm(plan: Plan, changes: Iterable[RecordChange], situation: GuardContext) -> bool:
-    """Whether an outage response needs this check. Merely removing unreachable addresses does not."""
+def may_harm(
+    plan: Plan, application: Application, changes: Iterable[RecordChange], situation: GuardContext
+) -> bool:
+    """Whether an outage response needs this check. Merely removing unreachable addresses does not, unless replicas collapse."""
     if not plan.run_kind.answers_loss:
         return False
+    if application.load.collapses or any(last.undone_at for last in _suspensions_of(application, situation)):
+        return True
     probes = situation.probes
     return any(probes.answers(name) or probes.is_reached_by_some(name) for name in plan.sources) or any(
         value not in item.before.answered
@@ -44,42 +51,91 @@ def harm_refusal(
 ) -> Iterator[Refusal]:
     """Refuses the DNS change if clearly more clients would fail after it.
 
-    A refused step usually waits, because replicas get ready, and the next probe may have another result. Once the outage is
-    over, nothing justifies loading the other clusters' replicas more than usual.
+    A refused step usually waits, because replicas get ready, and the next probe may have another result.
     """
     plan, reading = run.plan, situation.readiness
     if reading.clients is None:
         return
-    over = bool(plan.sources) and all(
+    changes = [(change.zone, item) for item in change.changes]
+    if orders := plan.addresses.get(application.name):
+        yield from address_harm_refusal(orders, changes, application, situation)
+        return
+    is_over = bool(plan.sources) and all(
         _has_recovered(name, application, run, situation) for name in plan.sources
     )
+    # The counts that were read for this change are fresher than the inventories.
+    ready = {
+        **reading.last_ready,
+        **{
+            at: count
+            for at, count in reading.ready.items()
+            if isinstance(count, int) and at in reading.last_ready
+        },
+    }
+    errors = dict.fromkeys(plan.sources if plan.intermittent else (), Fraction(plan.failing_percent, 100))
     refusal = ServedShares(
         application=application,
-        clients=reading.clients,
-        needs=reading.needs,
+        outlook=Outlook(
+            clients=reading.clients,
+            needs={
+                ref: replace(need, load=AFTER_RECOVERY) if is_over else need
+                for ref, need in reading.needs.items()
+            },
+            ready=ready,
+            errors=errors,
+            own_faults=errors,
+        ),
         probes=situation.probes,
-        ready=reading.last_ready,
-        ready_after=reading.last_ready,
+        ready_after=ready,
         after_loss=plan.run_kind.answers_loss,
         can_wait=True,
         overrides=plan.overrides,
-        failing=dict.fromkeys(plan.sources if plan.intermittent else (), Fraction(plan.failing_percent, 100)),
         failing_checks={
             name
-            for (name, _), ready in reading.last_ready.items()
-            if not ready and name in application.clusters
+            for (name, _), count in ready.items()
+            if not count and name in application.clusters
             if situation.service_of(application.name, name, None).failure_for(ServiceReader.PLAN)
         },
         measured=_measured_shares(application, situation)
         if reading.clients.withheld or reading.errors
         else {},
-        ready_share=RECOVERED_READY_SHARE if over else MIN_READY_SHARE,
-    ).refusal((change.zone, item) for item in change.changes)
+    ).refusal(changes)
     if refusal is None:
         return
     stale = "capacity-floor" not in plan.overrides and _is_out_of_date(refusal, application, run, situation)
     code = "stale-plan" if stale else refusal.code
     yield refuse(code, refusal.sentence, *refusal.evidence, application=application.name)
+
+
+def address_harm_refusal(
+    orders: Sequence[AddressChange],
+    changes: Iterable[tuple[ZoneName | None, RecordChange]],
+    application: Application,
+    situation: GuardContext,
+) -> Iterator[Refusal]:
+    """The harm check for a suspension, an undo or a restore. Such a cluster fails partly, so measurements outweigh probes."""
+    reading = situation.readiness
+    if reading.clients is None:
+        return
+    health = {name: situation.service_of(application.name, name, None) for name in application.clusters}
+    outlook = Outlook(clients=reading.clients, needs=reading.needs, ready=reading.last_ready)
+    refusal = ServedShares(
+        application=application,
+        outlook=outlook.measured(
+            health, situation.judgement, _suspensions_of(application, situation), situation.now
+        ),
+        probes=situation.probes,
+        ready_after=reading.last_ready,
+        after_loss=True,
+        must_help=not orders[0].order.percent,
+    ).refusal(changes)
+    if refusal is not None:
+        yield refuse(refusal.code, refusal.sentence, *refusal.evidence, application=application.name)
+
+
+def _suspensions_of(application: Application, situation: GuardContext) -> list[Suspension]:
+    places = ((application.name, cluster) for cluster in application.clusters)
+    return [situation.suspensions[place] for place in places if place in situation.suspensions]
 
 
 def _measured_shares(application: Application, situation: GuardContext) -> dict[ClusterName, Fraction]:

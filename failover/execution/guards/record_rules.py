@@ -76,9 +76,8 @@ def record_refusals(
         yield from _dns_name_refusals(item, change, application, situation)
         found = _value_refusals(item, application, run, situation)
         yield from (one for one in found if not (undoes and one.code == "dead-endpoint"))
-    if orders:
-        return
-    yield from _capacity_refusals(change, application, run, situation)
+    if not orders:
+        yield from _capacity_refusals(change, application, run, situation)
     yield from harm_refusal(change, application, run, situation)
 
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from datetime import timedelta
 
 from failover.execution.guards.guard_context import GuardContext
-from failover.execution.guards.ongoing_outages import runs_awaiting_failback
+from failover.execution.guards.ongoing_outages import failed_back_applications, runs_awaiting_failback
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.displaced import DISPLACING_RUN_KINDS, RunSummary
 from failover.model.ids import ApplicationName, ClusterName
@@ -13,10 +13,9 @@ from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.service import FailureCause, ServiceState
 from failover.model.steps import ObjectStep
-from failover.model.suspensions import why_not_adaptive
+from failover.model.suspensions import AddressReason, why_not_adaptive
+from failover.planner.suspensions.returning import proving_s
 
-PASSING_S, PASSING_IF_NEEDED_S = 60.0, 5.0
-"""How long the checks must have passed: normally, and while clients fail elsewhere. Each recent return doubles both."""
 RETURNS_MAX, RETURNS_WINDOW = 3, timedelta(hours=1)
 """Automation fails one application back at most this often."""
 
@@ -56,18 +55,48 @@ def return_refusals(
         yield refuse(
             "rate", f"automation has failed {name} back {recent} times within an hour", application=name
         )
-    wait_s = 2**recent * (
-        PASSING_IF_NEEDED_S if clients_fail_elsewhere(application, cluster, situation) else PASSING_S
-    )
+    wait_s = proving_s(relapses_of(name, cluster, situation))
     since = situation.service_of(name, cluster, None).passing_since_mono
-    if (
-        since is None
-        or situation.now.mono - since < wait_s
-        or not situation.probes.serves(cluster, application)
+    is_proven = since is not None and situation.now.mono - since >= wait_s
+    if not situation.probes.serves(cluster, application) or not (
+        is_proven or clients_fail_elsewhere(application, cluster, situation)
     ):
         yield refuse(
             "not-stable", f"{name} has not passed its checks in {cluster} for {wait_s:g} s", application=name
         )
+
+
+def automatic_moves(
+    application: ApplicationName, cluster: ClusterName, situation: GuardContext
+) -> list[RunSummary]:
+    """The moves of the application away from the cluster that await their failback; none if a person has had a say."""
+    own = [run for run in situation.history if application in run.applications]
+    moves = [
+        move
+        for move in runs_awaiting_failback(own, situation.policy)
+        if application in move.moved and cluster in move.sources
+        if application not in failed_back_applications(move, own)
+    ]
+    return [] if any(_person_took_part(move, own) for move in moves) else moves
+
+
+def relapses_of(application: ApplicationName, cluster: ClusterName, situation: GuardContext) -> int:
+    """How often the cluster has lately failed again after automation had returned its clients, by a restore or a failback."""
+    now, last = situation.now.wall, situation.suspensions.get((application, cluster))
+    failbacks = [
+        run
+        for run in situation.history
+        if run.run_kind is RunKind.FAILBACK and application in run.returned and cluster in run.sources
+    ]
+    recent_failbacks = sum(run.automatic and now - run.opened_at < RETURNS_WINDOW for run in failbacks)
+    if last is None:
+        return recent_failbacks
+    is_still_moved = last.reason is AddressReason.MOVED and all(
+        run.opened_at < last.since for run in failbacks
+    )
+    if last.active or is_still_moved:
+        return max(recent_failbacks, last.relapses)
+    return max(recent_failbacks, last.relapses + 1 if now - last.changed_at < RETURNS_WINDOW else 0)
 
 
 def _person_took_part(move: RunSummary, own: list[RunSummary]) -> bool:

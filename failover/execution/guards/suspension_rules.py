@@ -2,15 +2,17 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from math import ceil
 
 from failover.execution.guards.guard_context import GuardContext
+from failover.execution.guards.return_rules import automatic_moves
 from failover.execution.guards.rules import refuse
 from failover.execution.journal.suspended import is_overtaken
 from failover.execution.runs.displaced import DISPLACING_RUN_KINDS
 from failover.model.endpoints import endpoint_values
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.journal import Run
-from failover.model.policy import Application
+from failover.model.policy import Application, OnShortage
 from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.records import RecordChange, ZoneChange
 from failover.model.service import ServiceReader
@@ -23,7 +25,9 @@ from failover.model.suspensions import (
     ZonedName,
     why_not_adaptive,
 )
-from failover.planner.records.suspended_capacity import suspension_shortage
+from failover.model.text import counted, join_abbreviated
+from failover.planner.clients.floor import floor_replicas
+from failover.planner.clients.service import service
 from failover.planner.records.suspended_values import binds, concurrent, weight_in
 
 REACHED_WITHIN_S = 30.0
@@ -70,7 +74,8 @@ def _suspension_refusals(
 
 def _restore_refusals(order: AddressOrder, situation: GuardContext) -> Iterator[Refusal]:
     standing = situation.suspensions.get(order.place)
-    if standing is None or standing.reason is AddressReason.MOVED:
+    undoes_move = order.reason is AddressReason.UNDO and automatic_moves(*order.place, situation)
+    if not undoes_move and (standing is None or standing.reason is AddressReason.MOVED):
         yield refuse("stale-plan", f"the address of {order.cluster} is not suspended")
     for run in situation.history if order.reason is not AddressReason.PERSON else ():
         leaves = not run.state.final and not run.automatic and run.run_kind in DISPLACING_RUN_KINDS
@@ -117,7 +122,7 @@ def readiness_refusals(
     application: Application,
     situation: GuardContext,
 ) -> Iterator[Refusal]:
-    """Refuses unless the clusters that gain clients serve, and have the ready replicas for them."""
+    """Refuses unless the clusters that gain clients serve, and their replicas are known. `hold` also needs its floor."""
     reading, orders = situation.readiness, [one.order for one in changes]
     if reading.clients is None:
         yield refuse("capacity-floor", "the number of ready replicas was not read")
@@ -142,17 +147,31 @@ def readiness_refusals(
             set(endpoint_values(one, after.record_type)).intersection(after.answered) for one in entries
         ):
             yield refuse("never-empty", f"{after.label} would lose its last address that is known to serve")
-    dead = all(one.reason is AddressReason.DEAD for one in orders)
     # Clients of a dead address do not wait for an API server.
-    known = {
-        **(reading.last_ready if dead else {}),
-        **{at: n for at, n in reading.ready.items() if isinstance(n, int)},
-    }
-    ready = {at: count for at, count in known.items() if at[0] in staying}
-    if why := suspension_shortage(
-        application, reading.clients.after(records), reading.needs, ready, dead=dead, not_down=not_down
-    ):
-        yield refuse("capacity-floor", why)
+    dead = all(order.reason is AddressReason.DEAD for order in orders)
+    known = dict(reading.last_ready) if dead else {}
+    known |= {at: count for at, count in reading.ready.items() if isinstance(count, int)}
+    clients = reading.clients.after(records)
+    for ref, need in reading.needs.items():
+        ready = {cluster: known[cluster, ref] for cluster in staying if (cluster, ref) in known}
+        reached = service(clients, need, ready, floor=application.floor)
+        unknown = [
+            cluster
+            for cluster in not_down
+            if cluster not in ready and ref in application.workloads_at(cluster)
+            if cluster in reached.shares or not reached.shares
+        ]
+        if unknown and not dead:
+            yield refuse(
+                "capacity-floor",
+                f"it is unknown how many replicas of {ref} can serve in {join_abbreviated(unknown, 3)}",
+            )
+        if application.on_shortage is OnShortage.HOLD and not reached.keeps(application.floor):
+            least = ceil(floor_replicas(demand=reached.demand, floor=application.floor))
+            yield refuse(
+                "capacity-floor",
+                f"the other clusters need {counted(least, 'ready replica')} of {ref}, and have {reached.capacity}",
+            )
 
 
 def _is_down(application: Application, cluster: ClusterName, situation: GuardContext) -> bool:

@@ -103,7 +103,9 @@ def _written(
     landed: bool,
 ) -> Suspension | None:
     """The suspension after the intent or the effect of one step; None if that changes nothing."""
-    if is_overtaken(run, old) or (change.order.percent and (old is None or not old.active)):
+    # An undo also returns an address that an evacuation has removed.
+    undoes = change.order.reason is AddressReason.UNDO
+    if is_overtaken(run, old) or (change.order.percent and not undoes and (old is None or not old.active)):
         return None
     if old is not None and old.run == run.id:
         new = old
@@ -119,7 +121,8 @@ def _written(
     for name in (names.get(one.key, one) for one in change.names if one.key in sent):
         before, after = sent[name.key].before, sent[name.key].after
         # An address that somebody else has removed first is not automation's to restore.
-        if name.key in names or (before and any(value in before.answered for value, _ in name.values)):
+        was_published = before is not None and any(value in before.answered for value, _ in name.values)
+        if name.key in names or was_published or undoes:
             names[name.key] = replace(name, percent=new.percent_of(name) if landed else None)
             changes += [(name.key, at)] if landed and not after.same_data(before) else []
     if not names:
@@ -137,12 +140,21 @@ def _ordered(old: Suspension | None, order: AddressOrder, run: Run, at: datetime
         and order.reason is not AddressReason.PERSON
     ):
         return replace(old, run=run.id)  # it completes an earlier order
-    if old is not None and order.percent:
+    if order.percent:
+        old = old or _suspended(replace(order, reason=AddressReason.DEAD), run, at)
         undone_at = at if order.reason is AddressReason.UNDO else old.undone_at
         return replace(
             old, percent=order.percent, reason=order.reason, changed_at=at, run=run.id, undone_at=undone_at
         )
-    new = Suspension(
+    new = _suspended(order, run, at)
+    if old is None:
+        return new
+    relapses = old.relapses + 1 if (at - old.changed_at).total_seconds() <= RELAPSE_WINDOW_S else 0
+    return replace(new, relapses=relapses, undone_at=old.undone_at, names=old.names, changes=old.changes)
+
+
+def _suspended(order: AddressOrder, run: Run, at: datetime) -> Suspension:
+    return Suspension(
         application=order.application,
         cluster=order.cluster,
         cause=order.reason,
@@ -154,10 +166,6 @@ def _ordered(old: Suspension | None, order: AddressOrder, run: Run, at: datetime
         sentence=order.sentence,
         failing_share=order.failing_share,
     )
-    if old is None:
-        return new
-    relapses = old.relapses + 1 if (at - old.changed_at).total_seconds() <= RELAPSE_WINDOW_S else 0
-    return replace(new, relapses=relapses, undone_at=old.undone_at, names=old.names, changes=old.changes)
 
 
 def shift_suspensions(known: Suspensions, by: timedelta) -> Suspensions:

@@ -7,6 +7,7 @@ For example, a drain of `west` is refused while the dead `east` is still in DNS,
 from failover.model.policy import Application
 from failover.planner.clients.failing_checks import refused_part
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.outlook import Outlook
 from failover.planner.clients.served_shares import ServedShares
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
@@ -42,10 +43,12 @@ def _comparison(fleet: FleetView, application: Application, part: ApplicationSte
     }
     return ServedShares(
         application=application,
-        clients=clients,
-        needs={one.ref: need_of(fleet, application, one) for one in workloads},
+        outlook=Outlook(
+            clients=clients,
+            needs={one.ref: need_of(fleet, application, one) for one in workloads},
+            ready=ready,
+        ),
         probes=fleet.probes,
-        ready=ready,
         ready_after=ready | {(row.cluster, row.workload): row.after for row in part.plan.placements},
         after_loss=fleet.unplanned,
         overrides=fleet.request.overrides,

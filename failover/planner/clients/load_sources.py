@@ -110,7 +110,7 @@ def _was_undone_for_overload(suspension: Suspension, now: Now) -> bool:
 
 
 def _are_clients_moving(clients: Clients, suspended: Collection[Suspension], now: Now) -> bool:
-    ttl_s = max((held.ttl or name.ttl for name, held in clients.names.items()), default=0)
     return any(
-        (now.wall - suspension.since).total_seconds() < ttl_s + READING_LAG_S for suspension in suspended
+        (now.wall - suspension.since).total_seconds() < clients.ttl_s + READING_LAG_S
+        for suspension in suspended
     )

@@ -10,7 +10,7 @@ from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.replicas import ReplicaMode
-from failover.model.verdict import VerdictKind
+from failover.model.service import ServiceHealth
 from failover.planner.clients.load_sources import WorkloadFacts, replica_loads
 from failover.planner.clients.outlook import Outlook
 from failover.planner.clients.replica_load import ASSUMED_LOAD, ReplicaLoad
@@ -103,14 +103,15 @@ def _loads(fleet: FleetView, application: Application) -> dict[WorkloadRef, Repl
     )
 
 
-def outlook_of(fleet: FleetView, application: Application) -> Outlook:
-    """The application's present facts, by the latest inventories and measurements."""
+def outlook_of(
+    fleet: FleetView, application: Application, health: Mapping[ClusterName, ServiceHealth] | None = None
+) -> Outlook:
+    """The application's present facts, by the latest inventories. `health` defaults to the snapshot's."""
     clients, snapshot = clients_in(fleet, application), fleet.snapshot
-    errors = {
-        cluster: share
-        for cluster in clients.clusters
-        if (health := snapshot.services.get((application.name, cluster))) and (share := health.measured_share)
-    }
+    places = [(application.name, cluster) for cluster in clients.clusters]
+    if health is None:
+        health = {place[1]: snapshot.services[place] for place in places if place in snapshot.services}
+    suspensions = [snapshot.suspensions[place] for place in places if place in snapshot.suspensions]
     return Outlook(
         clients=clients,
         needs={
@@ -122,8 +123,10 @@ def outlook_of(fleet: FleetView, application: Application) -> Outlook:
             (cluster, workload.ref): min(state.ready, state.wanted)
             for workload in application.workloads
             for cluster in application.clusters
-            if (state := fleet.states.get((cluster, workload.ref))) is not None
+            if (
+                state := fleet.standby.get((cluster, workload.ref))
+                or fleet.states.get((cluster, workload.ref))
+            )
+            is not None
         },
-        errors=errors,
-        lost={cluster for cluster in errors if fleet.kind(cluster) is VerdictKind.DOWN},
-    )
+    ).measured(health, snapshot.judgement, suspensions, snapshot.now)

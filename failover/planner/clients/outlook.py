@@ -3,11 +3,17 @@
 from collections.abc import Collection, Mapping
 from dataclasses import field
 from fractions import Fraction
+from math import ceil, inf
 
 from failover.model.ids import ClusterName
 from failover.model.policy import WorkloadRef
+from failover.model.service import ServiceHealth
+from failover.model.suspensions import Suspension
+from failover.model.text import counted
+from failover.model.time import Now
 from failover.model.values import replace, value_type
-from failover.planner.clients.estimate import Estimate, Shares, Supply, estimate
+from failover.model.verdict import Judgement, VerdictKind
+from failover.planner.clients.estimate import ClusterEstimate, Estimate, Shares, Supply, estimate
 from failover.planner.clients.replica_load import AFTER_OVERLOAD, LoadSource, ReplicaLoad
 from failover.planner.clients.service import Need, service
 from failover.planner.records.clients import Clients
@@ -23,16 +29,39 @@ ROUNDING = Fraction(11, 10)
 class Outlook:
     """The present facts about one application. `needs`: of its workloads, except single writers.
 
-    `errors`: the share of each cluster's requests that were measured to fail. `lost`: the clusters whose API server is down too,
-    which no overload explains. `strained`: those that answer slowly, or fail a few requests.
+    `errors`: the share of each cluster's requests that were measured to fail. `own_faults`: the failing clusters whose errors
+    no overload explains.
     """
 
     clients: Clients
     needs: Mapping[WorkloadRef, Need]
     ready: ReplicaCounts
     errors: Mapping[ClusterName, Fraction] = field(default_factory=dict)
-    lost: Collection[ClusterName] = ()
-    strained: Collection[ClusterName] = ()
+    own_faults: Collection[ClusterName] = ()
+
+    def measured(
+        self,
+        health: Mapping[ClusterName, ServiceHealth],
+        judgement: Judgement,
+        suspensions: Collection[Suspension],
+        now: Now,
+    ) -> "Outlook":
+        """The outlook with these measurements. `suspensions`: the application's latest.
+
+        A fault is a cluster's own if its API server is down too, or if it began before another cluster's clients came.
+        """
+        errors = {cluster: place.measured_share for cluster, place in health.items() if place.measured_share}
+        own_faults = set()
+        for cluster in errors:
+            verdict = judgement.of_cluster(cluster)
+            # Earlier errors do not explain a collapse.
+            deaths = [failure.since_mono for failure in health[cluster].failures if failure.dead]
+            began = next(filter(None, deaths), None) or health[cluster].since_mono or now.mono
+            moves = [move.since for move in suspensions if move.cluster not in self.shares]
+            came_first = bool(moves) and now.wall_of(began) < min(moves)
+            if came_first or (verdict is not None and verdict.kind is VerdictKind.DOWN):
+                own_faults.add(cluster)
+        return replace(self, errors=errors, own_faults=own_faults)
 
     @property
     def baseline(self) -> dict[ClusterName, int]:
@@ -70,11 +99,13 @@ class Outlook:
             {cluster: share for cluster, share in self.shares.items() if cluster not in leaving}
         )
 
-    def with_returned(self, returning: ClusterName, percent: int = 100) -> Shares:
-        """The shares once a cluster is back in DNS with this part of its usual weight."""
+    def with_returned(self, percents: Mapping[ClusterName, int]) -> Shares:
+        """The shares once these clusters are back in DNS, each with this part of its usual weight."""
         usual = self.usual_shares
         weights = {cluster: usual.get(cluster, share) for cluster, share in self.shares.items()}
-        return _scaled_to_one(weights | {returning: usual.get(returning, Fraction()) * percent / 100})
+        for cluster, percent in percents.items():
+            weights[cluster] = usual.get(cluster, Fraction()) * percent / 100
+        return _scaled_to_one(weights)
 
     def overloaded(self) -> frozenset[ClusterName]:
         """The clusters that were measured to fail under other clusters' clients, without the replicas for them.
@@ -86,7 +117,7 @@ class Outlook:
             cluster
             for cluster, share in shares.items()
             if self.errors.get(cluster)
-            and cluster not in self.lost
+            and cluster not in self.own_faults
             and share > ROUNDING * usual.get(cluster, 0)
         ]
         if not suspects:
@@ -95,13 +126,9 @@ class Outlook:
         multiples = {
             cluster: predicted.load
             for cluster, predicted in self._estimate(shares, self.ready, {}, AFTER_OVERLOAD).clusters.items()
-            if predicted.load is not None and predicted.load != float("inf")
+            if predicted.load is not None and predicted.load != inf
         }
-        untroubled = [
-            multiple
-            for cluster, multiple in multiples.items()
-            if not self.errors.get(cluster) and cluster not in self.strained
-        ]
+        untroubled = [multiple for cluster, multiple in multiples.items() if not self.errors.get(cluster)]
         is_certain = len(self.clients.divisions(shares, usual)) == 1
         borne = max(untroubled, default=0) if is_certain else 0
         return frozenset(cluster for cluster in suspects if multiples.get(cluster, 0) > max(ROUNDING, borne))
@@ -142,6 +169,20 @@ class Outlook:
     ) -> Estimate:
         supplies = [replace(supply, load=load or supply.load) for supply in self.supplies(shares, ready)]
         return estimate(self.clients.divisions(shares, self.usual_shares), supplies, errors)
+
+
+def describe_shortage(cluster: ClusterName, predicted: ClusterEstimate) -> str:
+    """Says what an overloaded cluster lacks."""
+    supply = predicted.busiest
+    assert supply is not None
+    if supply.pooled:
+        needed, ready = supply.load.utilisation * supply.demand, sum(supply.ready.values())
+        return f"the clusters in DNS need {counted(ceil(needed), 'ready replica')} of {supply.ref}, and have {ready}"
+    needed = supply.replicas_to_carry(cluster, predicted.clients)
+    return (
+        f"{cluster} needs {counted(ceil(needed), 'ready replica')} of {supply.ref} for "
+        f"{float(predicted.clients):.0%} of the clients, and has {supply.ready[cluster]}"
+    )
 
 
 def _scaled_to_one(weights: Shares) -> Shares:

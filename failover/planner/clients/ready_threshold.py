@@ -4,7 +4,7 @@ Waiting harms the clients that reach the dead address. Moving early harms the cl
 """
 
 from fractions import Fraction
-from math import ceil, floor
+from math import ceil
 
 from failover.model.policy import Application, OnShortage
 from failover.model.values import replace
@@ -17,18 +17,14 @@ REPLICA_WAIT_S = 90.0
 """How long clients wait for that many replicas. Then `onShortage` decides: all but `hold` move with what is ready."""
 
 
-def ready_before_clients_move(application: Application, demand: int, failing: Fraction) -> Fraction:
-    """Return the replicas that must be ready before the addresses of a dead cluster are removed from DNS.
+def ready_before_clients_move(application: Application, demand: int, carrying: Fraction) -> Fraction:
+    """Return the replicas that must be ready before an evacuation removes a dead cluster's addresses from DNS.
 
-    `demand` is the replicas that clients need, and `failing` the share of clients that reach a dead address now. Traffic moves
-    once the share of missing replicas is below `failing` and `MIN_READY_SHARE` of the demand is ready. It also moves once the
-    policy's `floor` percentage is ready, which `onShortage: hold` always waits for.
+    `demand` is the replicas that clients need, and `carrying` those that carry them by a cautious estimate. The policy's `floor`
+    caps the wait. `onShortage: hold` always waits for it.
     """
     at_floor = floor_replicas(demand=demand, floor=application.floor)
-    if application.on_shortage is OnShortage.HOLD:
-        return at_floor
-    fewer_missing_than_failing = floor(demand * (1 - failing)) + 1
-    return min(at_floor, Fraction(max(fewer_missing_than_failing, ceil(demand * MIN_READY_SHARE))))
+    return at_floor if application.on_shortage is OnShortage.HOLD else min(at_floor, Fraction(ceil(carrying)))
 
 
 def patience_s(application: Application) -> float:

@@ -1,8 +1,8 @@
-"""Compares the share of clients that a DNS name serves before and after a change, and refuses a change that lowers it (I56).
+"""The harm check: compares the requests that fail before and after a change of DNS or weights (I56).
 
-The planner checks this for a planned move or a manual evacuation, and every run checks it just before each DNS change. Removing
-a dead address never lowers the share. Removing a working one does, if a dead one stays: with three addresses, a third of the
-clients fail before and half of them afterwards.
+The planner checks this for a planned move or a manual evacuation, and every run checks it just before each change. Removing a
+working address does harm if a dead one stays: with three addresses, a third of the clients fail before and half of them
+afterwards. Removing a dead one does harm only if the other replicas collapse.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -10,13 +10,12 @@ from dataclasses import field
 from fractions import Fraction
 
 from failover.model.ids import ClusterName, ZoneName
-from failover.model.policy import Application, WorkloadRef
+from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange
 from failover.model.values import replace, value_type
 from failover.planner.clients.latest_probes import LatestProbes
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
-from failover.planner.clients.service import Need, service
+from failover.planner.clients.outlook import Outlook, ReplicaCounts, describe_shortage
 from failover.planner.records.clients import Clients
 
 CLEARLY_WORSE = Fraction(1, 100)
@@ -26,53 +25,46 @@ MORE_ERRORS = Fraction(3, 2)
 PROBE_OVERRIDES = frozenset({"dead-endpoint", "not-healthy"})
 """A person who overrides one of these rules says that a cluster serves although its probes fail."""
 
-ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
-"""Ready replicas. A missing entry is unknown."""
-
 
 @value_type
 class ServedShares:
     """Compares the share of one application's clients that is served before and after a DNS change.
 
-    * `ready`, `ready_after`: the ready replicas now, and once DNS has changed.
-    * `after_loss`: the change responds to an outage, so clients also count as failing where too few replicas are ready. Planned
-    moves have a separate rule for that, which accepts the baseline replicas.
+    * `outlook`: the present facts. `ready_after`: the ready replicas once DNS has changed.
+    * `after_loss`: the change responds to an outage. Only then do workloads count of which it is unknown whom they serve: a
+    planned move holds them to the `floor`.
+    * `must_help`: the change is refused unless fewer requests fail.
     * `can_wait`: the check is repeated in a moment, so one failed probe of a cluster that gains clients is enough to refuse.
     * `overrides`: the safety rules that a person has overridden.
-    * `failing`: the share of requests that fail in the clusters which serve only some.
     * `failing_checks`: the clusters in which the application's requests were measured to fail.
     * `measured`: the share of requests that fail lately by the application's checks.
-    * `ready_share`: a cluster serves all its clients with this share of the replicas that they need.
     """
 
     application: Application
-    clients: Clients
-    needs: Mapping[WorkloadRef, Need]
+    outlook: Outlook
     probes: LatestProbes
-    ready: ReplicaCounts
     ready_after: ReplicaCounts
     after_loss: bool
+    must_help: bool = False
     can_wait: bool = False
     overrides: Collection[str] = ()
-    failing: Mapping[ClusterName, Fraction] = field(default_factory=dict)
     failing_checks: Collection[ClusterName] = ()
     measured: Mapping[ClusterName, Fraction] = field(default_factory=dict)
-    ready_share: Fraction = MIN_READY_SHARE
 
-    def refusal(self, changes: Iterable[tuple[ZoneName, RecordChange]]) -> Refusal | None:
+    def refusal(self, changes: Iterable[tuple[ZoneName | None, RecordChange]]) -> Refusal | None:
         """Refuses the first change after which clearly fewer clients of its DNS name are served.
 
         The clients of an application with a database follow its writer in any case, and probes do not show where that is.
         """
-        if self.application.databases:
+        if self.application.databases and not self.must_help:
             return None
         for zone, change in changes:
             names = {
                 name: change.before
-                for name, held in self.clients.names.items()
+                for name, held in self.outlook.clients.names.items()
                 if (name.zone, held.key) == (zone, change.after.key) and change.before is not None
             }
-            before = replace(self.clients, names=names)
+            before = replace(self.outlook.clients, names=names)
             after = before.after([(zone, change)])
             label = change.after.label
             if after.known and (
@@ -93,8 +85,10 @@ class ServedShares:
         if not serving:
             return None
         # A run keeps the replicas to which the provider still sends clients.
-        kept = {place: max(count, self.ready.get(place, 0)) for place, count in self.ready_after.items()}
-        found = replace(self, after_loss=True, ready_after=kept)._compare(
+        kept = {
+            place: max(count, self.outlook.ready.get(place, 0)) for place, count in self.ready_after.items()
+        }
+        found = replace(self, after_loss=True, must_help=False, ready_after=kept)._compare(
             label, before.observed, after.observed
         )
         cause = f"the DNS provider's health checks fail for {', '.join(serving)}"
@@ -110,9 +104,7 @@ class ServedShares:
         failing = [name for name in joining if self.measured.get(name, 0) > MORE_ERRORS * worst]
         if not failing:
             return None
-        return replace(self, ready_share=MIN_READY_SHARE)._compare(
-            label, before.observed, after.observed, failing
-        )
+        return self._compare(label, before.observed, after.observed, failing)
 
     def _refuse_secondary_removal(self, label: str, before: Clients, after: Clients) -> Refusal | None:
         """Refuses to switch off a secondary that serves while the primary fails: the provider may have sent all clients there."""
@@ -142,40 +134,45 @@ class ServedShares:
         unless probes fail. Clients never move from an unobserved or disputed cluster to a failing one.
         `lossy` clusters fail their `measured` share while idle, so an overload comes on top.
         """
-        baseline = next((need.resting for need in self.needs.values()), {})
-        had, gets = before.shares(baseline), after.shares(baseline)
-        gaining = {name for name, share in gets.items() if share > had.get(name, 0)}
-        surely = {
-            name for name in gaining if self._fails(name) or (name not in had and self._is_unsteady(name))
+        needs = {
+            ref: need for ref, need in self.outlook.needs.items() if self.after_loss or need.follows_names
         }
-        down = sorted(surely.union(filter(self._likely_fails, gaining)))
-        serving = gaining.difference(down).union(
+        outlook = replace(self.outlook, clients=before, needs=needs)
+        had, gets = outlook.shares, after.shares(outlook.baseline)
+        gaining = {name for name, share in gets.items() if share > had.get(name, 0)}
+        unmeasured = gaining - outlook.errors.keys()
+        surely_down = {
+            name for name in unmeasured if self._fails(name) or (name not in had and self._is_unsteady(name))
+        }
+        down = surely_down.union(filter(self._likely_fails, unmeasured))
+        unserved = down.union(
             name
-            for name in had.keys() - gaining
-            if name in self.failing or self._serves(name, unless_down=bool(surely) or name in gets)
+            for name in had.keys() - gaining - outlook.errors.keys()
+            if not self._serves(name, unless_down=bool(surely_down) or name in gets)
         )
-        carried_before, carried = (
-            self._servable_shares(before, self.ready),
-            self._servable_shares(after, self.ready_after),
-        )
-        carried |= {name: carried.get(name, 1) * (1 - self.measured[name]) for name in lossy}
-        served_before = sum(had.get(name, 0) * carried_before.get(name, 1) for name in serving)
-        served = sum(gets.get(name, 0) * carried.get(name, 1) for name in serving)
-        if served_before - served < CLEARLY_WORSE:
+        errors = {**outlook.errors, **dict.fromkeys(unserved, Fraction(1))}
+        errors |= {name: self.measured[name] for name in lossy}
+        outlook = replace(outlook, errors=errors, own_faults={*outlook.own_faults, *unserved, *lossy})
+        # Clients whom the provider sends to a record outside the fleet are in neither estimate.
+        now, then = outlook.now(), outlook.with_shares(gets, self.ready_after)
+        harm = (sum(had.values()) - now.failing) - (sum(gets.values()) - then.failing)
+        failing = sorted(name for name in gaining if errors.get(name) and name not in outlook.overloaded())
+        short = sorted(name for name in gaining.difference(failing) if then.clusters[name].overloaded)
+        collapsing = self.application.load.collapses and any(then.clusters[name].collapses for name in short)
+        if not collapsing and harm < (0 if self.must_help else CLEARLY_WORSE):
             return None
-        down = sorted({*down, *lossy})
-        short = sorted(name for name in gaining.difference(down) if carried.get(name, 1) < 1)
-        causes = [
-            *([f"{', '.join(down)}, where probes fail"] if down else []),
-            *([f"{', '.join(short)}, where too few replicas are ready"] if short else []),
-        ]
+        causes = [f"more of them would go to {', '.join(failing)}, where probes fail"] if failing else []
+        causes += dict.fromkeys(describe_shortage(name, then.clusters[name]) for name in short)
+        if harm >= CLEARLY_WORSE:
+            effect = f"an additional {round(100 * harm)} % of the clients of {label} would fail"
+        elif collapsing:
+            effect = f"the clients of {label} would overload replicas that collapse"
+        else:
+            effect = f"no fewer clients of {label} would fail"
         return Refusal(
             code="capacity-floor",
-            sentence=(
-                f"an additional {round(100 * (served_before - served))} % of the clients of {label} would fail, because more "
-                f"of them would go to {' and to '.join(causes) or 'clusters with too few replicas'}"
-            ),
-            evidence=(*down, *short),
+            sentence=f"{effect}, because {' and '.join(causes) or 'too few replicas are ready'}",
+            evidence=(*failing, *short),
             application=self.application.name,
             overridable=True,
         )
@@ -204,11 +201,11 @@ class ServedShares:
 
     def _likely_fails(self, cluster: ClusterName) -> bool:
         """Clients that are known to fail do not wait for the vantages to agree about another cluster."""
-        heeded = not self.failing and PROBE_OVERRIDES.isdisjoint(self.overrides)
+        heeded = not self.outlook.errors and PROBE_OVERRIDES.isdisjoint(self.overrides)
         return heeded and self.probes.likely_answers(cluster) is False
 
     def _is_empty(self, cluster: ClusterName, ready: ReplicaCounts) -> bool:
-        needed = (ref for ref, need in self.needs.items() if need.follows_names)
+        needed = (ref for ref, need in self.outlook.needs.items() if need.follows_names)
         counts = {ready.get((cluster, one.ref)) for one in self.application.workloads}
         return counts == {0} or any(ready.get((cluster, ref)) == 0 for ref in needed)
 
@@ -217,21 +214,8 @@ class ServedShares:
         enough, and so is having no probe results.
         """
         probes = self.probes
-        if self._is_empty(cluster, self.ready) or probes.application_fails(cluster, self.application):
+        if self._is_empty(cluster, self.outlook.ready) or probes.application_fails(cluster, self.application):
             return False
         if unless_down and (probes.is_unseen(cluster) or probes.is_reached_by_some(cluster)):
             return True
         return probes.likely_answers(cluster) is True
-
-    def _servable_shares(self, clients: Clients, ready: ReplicaCounts) -> dict[ClusterName, Fraction]:
-        """Return the share of each cluster's clients that its replicas can serve. Clusters whose replicas are unknown are left
-        out.
-        """
-        found = {name: 1 - share for name, share in self.failing.items()}
-        for ref, need in self.needs.items() if self.after_loss else ():
-            for name, needed in service(clients, need, {}, floor=self.application.floor).needed.items():
-                if needed and (name, ref) in ready:
-                    found[name] = min(
-                        found.get(name, Fraction(1)), ready[name, ref] / (self.ready_share * needed)
-                    )
-        return found

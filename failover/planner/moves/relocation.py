@@ -176,16 +176,24 @@ def _count_reached_replicas(
 def _refuse_overload(
     fleet: FleetView, application: Application, moves: tuple[Move, ...], starved: LeastReplicas
 ) -> Refusal | None:
-    """Refuse a drain that leaves a cluster with less than two thirds of the replicas that its share of the clients needs."""
-    for move in moves if not fleet.unplanned else ():
+    """Refuse to send a cluster more clients than its replicas will carry: in a drain, or if the replicas collapse."""
+    is_planned = not fleet.unplanned
+    for move in moves if fleet.request.run_kind is not RunKind.PREPARATION else ():
+        if not (is_planned or need_of(fleet, application, move.workload).load.collapses):
+            continue
+        why = (
+            "a drain cannot start until there is enough capacity"
+            if is_planned
+            else "overloaded replicas would collapse"
+        )
         for name, least in starved.get(move.workload.ref, {}).items():
             assert move.served is not None
             return Refusal(
                 code="capacity-floor",
                 sentence=(
-                    f"cluster {name} would serve {round(100 * move.served.shares[name])} % of the clients with "
+                    f"cluster {name} would serve {round(100 * move.served.peak_shares[name])} % of the clients with "
                     f"only {counted(move.served.ready.get(name, 0), 'replica')} of {move.workload.ref}, but needs at least "
-                    f"{least}; a drain cannot start until there is enough capacity"
+                    f"{least}; {why}"
                 ),
                 evidence=(f"cluster={name}", f"served={float(move.served.served):.0%}"),
                 application=application.name,

@@ -7,6 +7,7 @@ started elsewhere. A step's `needs` are the steps that must finish first.
 
 from collections import Counter
 from collections.abc import Collection, Sequence
+from fractions import Fraction
 from math import ceil
 
 from failover.model.dns_names import canonical_value
@@ -17,6 +18,7 @@ from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import Phase, ScaleStep, Step
 from failover.model.values import replace, value_type
 from failover.planner.clients.floor import keeps_floor
+from failover.planner.clients.needs import need_of
 from failover.planner.clients.ready_threshold import MIN_READY_SHARE, patience_s, ready_before_clients_move
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest
@@ -198,13 +200,12 @@ class StepOrder:
                 if every
                 else []
             )
-        demand = sum(move.demand for move in moves)
-        return self._waits_after_loss(name, demand, rest, added, needs)
+        return self._waits_after_loss(name, moves, rest, added, needs)
 
     def _waits_after_loss(
         self,
         name: str,
-        demand: int,
+        moves: Sequence[Move],
         rest: list[ReadyTarget],
         added: list[ReadyTarget],
         needs: tuple[StepId, ...],
@@ -220,7 +221,12 @@ class StepOrder:
             ]
         if not self.traffic.changes:
             return steps
-        needed = ready_before_clients_move(self.application, demand, self.traffic.failing)
+        demand, carrying = sum(move.demand for move in moves), Fraction()
+        for move in moves:
+            carrying += (
+                move.demand * need_of(self.fleet, self.application, move.workload).load.cautious_utilisation
+            )
+        needed = ready_before_clients_move(self.application, demand, carrying)
         carried = (
             name == "many" and self.application.on_shortage is OnShortage.HOLD and self._floor_is_ready()
         )

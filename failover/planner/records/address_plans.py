@@ -49,8 +49,11 @@ def address_change(
     standing = known.get(order.place)
     recorded = {one.key: one for one in standing.names} if standing else {}
     for name in (one for one in application.dns if order.cluster in one.clusters):
-        was = recorded.get((name.zone, absolute_name(name.name), name.record_type.value))
+        key = (name.zone, absolute_name(name.name), name.record_type.value)
+        was = recorded.get(key)
         found: SuspendedName | Refusal | None = _why_unchangeable(fleet, application.name, name)
+        if order.reason is AddressReason.UNDO and not recorded:  # an evacuation has removed the address
+            was = SuspendedName(key=key, values=())
         if order.percent:
             found = was and (found or _returning(fleet, name, order, was))
         else:

@@ -1,7 +1,6 @@
 """Plans the DNS changes that remove the clusters being left (`sources`) and add the clusters that now serve the application."""
 
 from collections.abc import Callable, Collection, Mapping
-from fractions import Fraction
 from functools import partial
 
 from failover.model.dns_names import absolute_name, canonical_value
@@ -19,7 +18,7 @@ from failover.planner.clients.served_shares import PROBE_OVERRIDES
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import last_resorts
 from failover.planner.records.addresses import failing_values, publishable
-from failover.planner.records.record_weights import client_shares, shares_sentence, with_sources_off
+from failover.planner.records.record_weights import shares_sentence, with_sources_off
 
 
 @value_type
@@ -33,9 +32,6 @@ class Traffic:
     notes: tuple[str, ...] = ()
     refusal: Refusal | None = None
     held_back: tuple[Refusal, ...] = ()
-
-    failing: Fraction = Fraction(0)
-    """The share of clients that reach an address about to be removed. With several DNS names, the smallest such share."""
 
 
 def plan_traffic(
@@ -107,7 +103,6 @@ def plan_traffic(
         served=frozenset(served),
         notes=(*notes, *(refusal.sentence for refusal in stuck)),
         held_back=tuple(stuck),
-        failing=_least_leaving_share(fleet, application, [change for _, change in changes]),
     )
 
 
@@ -134,17 +129,6 @@ def _falls_to_foreign(fleet: FleetView, after: RecordSet) -> bool:
     """Whether traffic moves from dead clusters to a record outside the fleet, such as a static page, which at least may serve."""
     dead = fleet.unplanned and all(fleet.kind(cluster).no_longer_serves for cluster in fleet.sources)
     return dead and any(one.foreign and one.value in after.answered for one in after.members)
-
-
-def _moves_clients(change: RecordChange) -> bool:
-    """Whether the change alters the DNS answers. Turning only a secondary record on or off does not."""
-    return change.before is None or change.before.answered != change.after.answered
-
-
-def _leaving_share(fleet: FleetView, application: Application, change: RecordChange) -> Fraction:
-    """The share of answers that hold a value which the change removes."""
-    shares = client_shares(fleet, application, change.before) if change.before is not None else {}
-    return sum((share for value, share in shares.items() if value not in change.after.answered), Fraction(0))
 
 
 def is_steered_by_weight(name: DNSName, held: RecordSet) -> bool:
@@ -320,13 +304,6 @@ def _answering_values(
         and value not in dead
         and (value in had or is_served(fleet, name, value, takes_traffic))
     }
-
-
-def _least_leaving_share(
-    fleet: FleetView, application: Application, changes: Collection[RecordChange]
-) -> Fraction:
-    shares = (_leaving_share(fleet, application, one) for one in changes if _moves_clients(one))
-    return min(shares, default=Fraction(0))
 
 
 def _next_set_healthy_first(

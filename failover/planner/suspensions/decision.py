@@ -4,51 +4,52 @@ from collections.abc import Collection, Mapping
 
 from failover.model.ids import ClusterName
 from failover.model.suspension_waits import SuspensionWait
-from failover.model.suspensions import AddressOrder, AddressReason
+from failover.model.suspensions import AddressOrder
 from failover.model.values import value_type
-from failover.planner.suspensions.leaving import decide_leaving
-from failover.planner.suspensions.returning import decide_return, return_order
-from failover.planner.suspensions.situation import AddressPlace, AddressSituation, ShiftStart
-from failover.planner.suspensions.watching import shift_start, why_undo
+from failover.planner.suspensions.leaving import FailureTimes, decide_leaving, failure_times
+from failover.planner.suspensions.returning import decide_return, decide_undo
+from failover.planner.suspensions.situation import AddressPlace, AddressSituation
 
-ShiftStarts = Mapping[ClusterName, ShiftStart]
+TimesByCluster = Mapping[ClusterName, FailureTimes]
 
 
 @value_type
 class AddressDecision:
-    """`starts` is an input of the next decision."""
+    """`times` is an input of the next decision."""
 
     orders: tuple[AddressOrder, ...]
     waits: Mapping[ClusterName, SuspensionWait]
-    starts: ShiftStarts
+    times: TimesByCluster
 
 
-def decide_addresses(situation: AddressSituation, known: ShiftStarts) -> AddressDecision:
+def decide_addresses(situation: AddressSituation, known: TimesByCluster) -> AddressDecision:
     """The worst cluster comes first. Several may leave together, because new replicas start only in clusters that pass."""
-    orders, waits, starts = list[AddressOrder](), dict[ClusterName, SuspensionWait](), {}
-    for place in sorted(situation.places, key=lambda one: -one.failing):
-        start = shift_start(situation, place, known.get(place.cluster))
-        leaving = {one.cluster for one in orders if one.reason.suspends}
-        if (found := _decide_place(situation, place, start, leaving)) is None:
+    orders, waits, times = list[AddressOrder](), dict[ClusterName, SuspensionWait](), {}
+    for place in sorted(situation.places, key=lambda place: -place.failing):
+        own_times = failure_times(situation, place, known.get(place.cluster))
+        leaving = {order.cluster for order in orders if order.reason.suspends}
+        decision = _decide_place(situation, place, own_times, leaving)
+        if decision is None:
             continue
-        starts[place.cluster] = start
-        if isinstance(found, SuspensionWait):
-            waits[place.cluster] = found
+        times[place.cluster] = own_times
+        if isinstance(decision, SuspensionWait):
+            waits[place.cluster] = decision
         else:
-            orders.append(found)
-    return AddressDecision(orders=tuple(orders), waits=waits, starts=starts)
+            orders.append(decision)
+    return AddressDecision(orders=tuple(orders), waits=waits, times=times)
 
 
 def _decide_place(
-    situation: AddressSituation, place: AddressPlace, start: ShiftStart, leaving: Collection[ClusterName]
+    situation: AddressSituation, place: AddressPlace, times: FailureTimes, leaving: Collection[ClusterName]
 ) -> AddressOrder | SuspensionWait | None:
-    standing = place.suspension
-    if standing is None or not standing.active or standing.percent == 100:
-        return decide_leaving(situation, place, start, leaving) if place.clients and place.failing else None
-    if harm := why_undo(situation, place, standing, start):
-        revived = standing.cause is AddressReason.DEAD and place.answers and not place.finding
-        return return_order(standing, AddressReason.NEEDED if revived else AddressReason.UNDO, harm)
-    found = decide_return(situation, place, standing)
-    if standing.percent and place.finding and isinstance(found, SuspensionWait):
-        return decide_leaving(situation, place, start, leaving)
-    return found
+    absence = place.absence
+    if absence is not None and (undo := decide_undo(situation, place, absence)):
+        return undo
+    may_leave = situation.adaptive and place.clients and place.failing
+    # After an evacuation, a failback carries out the return.
+    if absence is None or not absence.active:
+        return decide_leaving(situation, place, times, leaving) if may_leave else None
+    decision = decide_return(situation, place, absence)
+    if may_leave and absence.percent and place.finding and isinstance(decision, SuspensionWait):
+        return decide_leaving(situation, place, times, leaving)  # a stage of its return has failed
+    return decision

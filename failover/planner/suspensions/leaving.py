@@ -1,37 +1,66 @@
-"""Decides whether a failing address leaves DNS now. The guards then count the ready replicas."""
+"""Decides whether a failing address should leave DNS now. The harm check then says whether fewer requests would fail."""
 
 from collections.abc import Collection
+from math import inf
 
 from failover.model.ids import ClusterName
-from failover.model.service import FailureEvidence
 from failover.model.suspension_waits import SuspensionWait, SuspensionWaitCause
 from failover.model.suspensions import RELAPSE_WINDOW_S, AddressOrder, AddressReason
+from failover.model.values import replace, value_type
+from failover.planner.clients.estimate import estimate
+from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.ready_threshold import REPLICA_WAIT_S
-from failover.planner.suspensions.load import has_taken_over, head_start_s, short_workloads
 from failover.planner.suspensions.situation import (
     CLEARLY_TIMES,
     AddressPlace,
     AddressSituation,
-    ShiftStart,
     failing_share,
 )
 
 FADING_S = 60.0
 """The errors of an overload stay in the measurements for this long after its clients have left."""
+QUICK_START_S = 10.0
+"""The clients of a dead address do not wait for pods that start within this time."""
+
+
+@value_type
+class FailureTimes:
+    """What the present facts do not tell about a failing place. A new leader begins with what it finds.
+
+    `found_mono`: when the failure was found, and so when replacement replicas were requested. `overloaded_mono`: when it last
+    failed under other clusters' clients.
+    """
+
+    found_mono: float
+    overloaded_mono: float = -inf
+
+
+def failure_times(
+    situation: AddressSituation, place: AddressPlace, known: FailureTimes | None
+) -> FailureTimes:
+    now = situation.now.mono
+    times = known or FailureTimes(found_mono=now)
+    if place.finding is None and not any(failure.dead for failure in place.health.failures):
+        times = replace(times, found_mono=now)
+    if place.failing and place.cluster in situation.outlook.overloaded():
+        times = replace(times, overloaded_mono=now)
+    return times
 
 
 def decide_leaving(
-    situation: AddressSituation, place: AddressPlace, start: ShiftStart, leaving: Collection[ClusterName]
+    situation: AddressSituation, place: AddressPlace, times: FailureTimes, leaving: Collection[ClusterName]
 ) -> AddressOrder | SuspensionWait:
     """`leaving`: the clusters that fail more, and leave in the same change."""
-    finding, others = place.finding, [one for one in situation.others(place) if one.cluster not in leaving]
+    finding = place.finding
+    staying = [other for other in situation.others(place) if other.cluster not in leaving]
     if not (finding and finding.dead) and _was_undone(situation, place):
         return SuspensionWait(
             cause=SuspensionWaitCause.UNDONE,
             sentence="its suspension was undone, because clients then failed in the other clusters",
         )
-    if all(0 < CLEARLY_TIMES * one.failing >= place.failing for one in others) or (
-        finding and not finding.dead and CLEARLY_TIMES * failing_share(others) >= place.failing
+    none_is_better = all(CLEARLY_TIMES * other.failing >= place.failing for other in staying)
+    if none_is_better or (
+        finding and not finding.dead and CLEARLY_TIMES * failing_share(staying) >= place.failing
     ):
         return SuspensionWait(
             cause=SuspensionWaitCause.NO_BETTER_CLUSTER,
@@ -42,13 +71,18 @@ def decide_leaving(
             cause=SuspensionWaitCause.COMPARING,
             sentence="the checks have not shown that it is dead, or worse than the other clusters",
         )
-    if _may_be_overloaded(situation, place, finding, start):
+    if _may_be_overloaded(situation, place, times):
         return SuspensionWait(
             cause=SuspensionWaitCause.OVERLOADED,
             sentence="it has taken over another cluster's clients, and may merely be overloaded",
         )
-    if finding.dead and (wait := _wait_for_pods(situation, place, start)):
-        return wait
+    until = times.found_mono + head_start_s(situation, {place.cluster, *leaving}, dead=finding.dead)
+    if until > situation.now.mono:
+        return SuspensionWait(
+            cause=SuspensionWaitCause.REPLICAS,
+            sentence="its clients could overload the other clusters before their new pods have started",
+            until_mono=until,
+        )
     return AddressOrder(
         application=situation.application.name,
         cluster=place.cluster,
@@ -59,60 +93,59 @@ def decide_leaving(
     )
 
 
-def _began_s_ago(situation: AddressSituation, place: AddressPlace) -> float:
-    since = place.health.since_mono
-    return 0.0 if since is None else situation.now.mono - since
-
-
 def _was_undone(situation: AddressSituation, place: AddressPlace) -> bool:
     """Whether moving clients was tried in vain for this failure, or for one shortly before it."""
     last = place.suspension
     if last is None or (last.cause, last.reason) != (AddressReason.OUTLIER, AddressReason.UNDO):
         return False
-    return situation.seconds_since(last.changed_at) - _began_s_ago(situation, place) < RELAPSE_WINDOW_S
+    failing_for_s = situation.now.mono - (place.health.since_mono or situation.now.mono)
+    return situation.seconds_since(last.changed_at) - failing_for_s < RELAPSE_WINDOW_S
 
 
-def _may_be_overloaded(
-    situation: AddressSituation, place: AddressPlace, finding: FailureEvidence, start: ShiftStart
-) -> bool:
+def _may_be_overloaded(situation: AddressSituation, place: AddressPlace, times: FailureTimes) -> bool:
     """Whether another cluster's clients may be the cause. Passing them on would bring down the next cluster."""
-    if place.lost:
+    if place.cluster in situation.outlook.own_faults:
         return False
-    began_s = _began_s_ago(situation, place)
-    ages_s = {
-        one.cluster: situation.seconds_since(one.suspension.since)
-        for one in situation.places
-        if one.suspension and one is not place
-        if one.suspension.reason is not AddressReason.RECOVERED
-        or situation.seconds_since(one.suspension.changed_at) < began_s
-    }
-    if any(began_s < age_s < situation.watch_s for age_s in ages_s.values()):
+    if situation.now.mono - times.overloaded_mono < situation.ttl_s + FADING_S:
         return True
-    out = [one.cluster for one in situation.places if one.usual_clients and not one.clients]
-    if finding.dead:  # earlier errors do not explain a collapse
-        began_s = 0.0 if finding.since_mono is None else situation.now.mono - finding.since_mono
-    failed_first = bool(out) and all(ages_s.get(one, began_s) < began_s for one in out)
-    if not failed_first and situation.now.mono - start.overloaded_mono < situation.ttl_s + FADING_S:
-        return True
-    return finding.dead and has_taken_over(place) and bool(short_workloads(situation, place))
+    began = situation.now.wall_of(place.health.since_mono or situation.now.mono)
+    for other in situation.places:
+        move = other.absence or other.suspension
+        if other is place or move is None:
+            continue
+        had_returned = move.reason is AddressReason.RECOVERED and move.changed_at <= began
+        is_watched = not had_returned and situation.seconds_since(move.since) < situation.watch_s
+        if is_watched and situation.began_to_fail_after(place, move):
+            return True
+    return False
 
 
-def _wait_for_pods(
-    situation: AddressSituation, place: AddressPlace, start: ShiftStart
-) -> SuspensionWait | None:
-    last = place.suspension
-    if last is not None and last.reason is AddressReason.UNDO:
-        patient = situation.seconds_since(last.changed_at) < REPLICA_WAIT_S
-        collapsed = any(one.strained and one.failing > place.clients for one in situation.others(place))
-        if patient and (collapsed or short_workloads(situation, place)):
-            return SuspensionWait(
-                cause=SuspensionWaitCause.REPLICAS,
-                sentence="its clients overloaded the other clusters, so it waits for their new replicas",
-            )
-    if (until := start.found_mono + head_start_s(situation, place)) > situation.now.mono:
-        return SuspensionWait(
-            cause=SuspensionWaitCause.REPLICAS,
-            sentence="its clients could overload the other clusters before their new pods have started",
-            until_mono=until,
-        )
-    return None
+def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], *, dead: bool) -> float:
+    """How long after the request for new pods these addresses may leave, so that replicas which might collapse are spared.
+
+    Clients follow a DNS change evenly over the TTL, and no undo recalls an answer that is cached. So a cluster's load rises in a
+    straight line from `before` to `after`, and passes 1 after the part (1 - before) / (after - before) of the TTL. The new pods
+    must be ready by then.
+
+    For example, the load would rise from 0.8 to 1.2, which takes it past 1 after half of a TTL of 60 s. If pods need 50 s, the
+    address leaves after 20 s. The wait is at most `REPLICA_WAIT_S`, and ends once the policy's `floor` is ready.
+    """
+    outlook, wait_s = situation.outlook, 0.0
+    shares = outlook.without(leaving)
+    divisions = outlook.clients.divisions(shares, outlook.usual_shares)
+    for supply in outlook.supplies(shares, outlook.ready):
+        start_s = situation.pod_start_s.get(supply.ref) if supply.ref else None
+        ready = sum(count for cluster, count in supply.ready.items() if cluster in shares)
+        if supply.load.collapses is False or (dead and (start_s or 0.0) <= QUICK_START_S):
+            continue
+        if len(divisions) == 1 and keeps_floor(
+            ready=ready, demand=int(supply.demand), floor=situation.application.floor
+        ):
+            continue
+        cautious = replace(supply, load=replace(supply.load, utilisation=supply.load.cautious_utilisation))
+        for cluster, after in estimate(divisions, [cautious], {}).clusters.items():
+            before = cautious.load_in(cluster, outlook.shares[cluster]) or 0
+            if after.load is not None and after.overloaded:
+                bearable = (1 - before) / (after.load - before) if before < 1 < after.load < inf else 0
+                wait_s = max(wait_s, (start_s or REPLICA_WAIT_S) - float(bearable) * situation.ttl_s)
+    return min(REPLICA_WAIT_S, wait_s)

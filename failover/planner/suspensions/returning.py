@@ -1,11 +1,22 @@
-"""Decides when a suspended address returns: after its checks have passed for long enough, or at once if clients need it."""
+"""The one rule for the return of an address, whether a suspension or an evacuation has taken it out of DNS.
+
+In order of priority:
+
+1. A cordoned cluster gets no clients back.
+2. If clients fail where they are, and would clearly do better there, it returns at once.
+3. Otherwise it returns once its checks have passed for long enough, if it runs the desired version and carries its share.
+
+An undo is the exception: it returns even a dead address, once, if its clients were measured to do more harm elsewhere.
+"""
+
+from fractions import Fraction
 
 from failover.model.suspension_waits import SuspensionWait, SuspensionWaitCause
-from failover.model.suspensions import AddressOrder, AddressReason, Suspension
+from failover.model.suspensions import RELAPSE_WINDOW_S, AddressOrder, AddressReason, Suspension
 from failover.model.time import exponential_backoff_s
 from failover.model.values import replace
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
-from failover.planner.suspensions.load import highest_load, short_workloads
+from failover.planner.clients.outlook import describe_shortage
+from failover.planner.clients.served_shares import CLEARLY_WORSE
 from failover.planner.suspensions.situation import (
     CLEARLY_TIMES,
     AddressPlace,
@@ -19,90 +30,27 @@ RETURN_STAGES = (10, 50, 100)
 STAGE_EXTRA_S = 30.0
 """A stage lasts for the TTL, and this long for its errors to show."""
 RELAPSED_SHARE_MAX = 0.5
+"""A cluster that has yet to prove itself is expected to fail as it did before, but at most this share of its requests."""
+
+
+def proving_s(relapses: int) -> float:
+    """How long a cluster's checks must pass before its clients return."""
+    return exponential_backoff_s(relapses + 1, PROVING_S, PROVING_MAX_S)
 
 
 def decide_return(
-    situation: AddressSituation, place: AddressPlace, standing: Suspension
+    situation: AddressSituation, place: AddressPlace, absence: Suspension
 ) -> AddressOrder | SuspensionWait:
-    if _is_needed(situation, place, standing):
-        return return_order(standing, AddressReason.NEEDED, "clients fail in the other clusters")
-    found = _decide_when_proven(situation, place, standing)
-    if isinstance(found, AddressOrder) and _would_be_swamped(situation, place, found.percent):
-        return SuspensionWait(
-            cause=SuspensionWaitCause.NOT_READY,
-            sentence="it has too few replicas for its share while other clusters are out of DNS",
-        )
-    return found
-
-
-def _would_be_swamped(situation: AddressSituation, place: AddressPlace, percent: int) -> bool:
-    """Whether the place would inherit too many clients of the clusters that stay out of DNS, and more than the others bear now."""
-    absent = sum(
-        one.usual_clients
-        for one in situation.places
-        if one is not place and not one.clients and not _is_due(situation, one)
-    )
-    if absent and not situation.workloads:  # any of the others may be the one that answers the clients
-        here = (one for one in situation.other_workloads if one.baseline.get(place.cluster))
-        situation = replace(situation, workloads=tuple(here))
-    borne = min((highest_load(situation, one, one.clients) for one in situation.others(place)), default=0.0)
-    return round(_load(situation, place, percent) / max(float(1 / MIN_READY_SHARE), borne) + absent, 6) > 1
-
-
-def _is_due(situation: AddressSituation, place: AddressPlace) -> bool:
-    last = place.suspension
-    return bool(
-        last and last.active and isinstance(_decide_when_proven(situation, place, last), AddressOrder)
-    )
-
-
-def _why_too_small(situation: AddressSituation, place: AddressPlace, standing: Suspension) -> str:
-    """Describes a cluster that relapsed under its clients, passed once they had left, and has too few replicas for them.
-
-    Too few are far below its share, or below both its share and its usual replicas. Its baseline proves nothing,
-    because scaling a cluster down by hand lowers that too.
-    """
-    passing = place.health.passing_since_mono
-    if (
-        passing is None
-        or standing.percent
-        or not standing.relapses
-        or standing.cause is not AddressReason.OUTLIER
-    ):
-        return ""
-    if situation.seconds_since(standing.since) - (situation.now.mono - passing) > situation.watch_s:
-        return ""
-    for one in situation.workloads:
-        state, needed = one.states.get(place.cluster), place.usual_clients * one.demand
-        least = max(round(needed * MIN_READY_SHARE, 6), min(round(needed), one.usual.get(place.cluster, 0)))
-        if state and not state.autoscaler and state.wanted < least:
-            return (
-                f"it passes its checks only without clients, and {state.ref} is scaled to {state.wanted} there, "
-                f"while its share of the clients needs at least {round(needed)} replicas; scale it up there"
-            )
-    return ""
-
-
-def _decide_when_proven(
-    situation: AddressSituation, place: AddressPlace, standing: Suspension
-) -> AddressOrder | SuspensionWait:
-    if (passing := place.health.passing_since_mono) is None or place.failing:
+    if place.cordoned:
+        return SuspensionWait(cause=SuspensionWaitCause.REFUSED, sentence="the cluster is cordoned")
+    if _is_needed(situation, place, absence):
+        return _order(absence, AddressReason.NEEDED, "clients fail in the other clusters")
+    if place.health.passing_since_mono is None or place.failing:
         return SuspensionWait(cause=SuspensionWaitCause.STILL_FAILING, sentence="its checks do not pass yet")
-    later = (one for one in RETURN_STAGES if one > standing.percent)
-    percent = min(later, default=100) if standing.has_weights else 100
-    if why := place.other_version or _why_too_small(situation, place, standing):
-        return SuspensionWait(cause=SuspensionWaitCause.NOT_READY, sentence=why)
-    if _load(situation, place, percent) * MIN_READY_SHARE > 1:
-        return SuspensionWait(
-            cause=SuspensionWaitCause.NOT_READY,
-            sentence="too few replicas of the desired version are ready there",
-        )
-    wait_s = (
-        situation.ttl_s + STAGE_EXTRA_S
-        if standing.percent
-        else exponential_backoff_s(standing.relapses + 1, PROVING_S, PROVING_MAX_S)
-    )
-    until = max(passing, situation.now.mono - situation.seconds_since(standing.changed_at)) + wait_s
+    percent = _next_percent(situation, absence)
+    if obstacle := place.other_version or _why_too_small(situation, place, percent):
+        return SuspensionWait(cause=SuspensionWaitCause.NOT_READY, sentence=obstacle)
+    wait_s, until = _proof(situation, place, absence)
     if situation.now.mono < until or not place.answers:
         return SuspensionWait(
             cause=SuspensionWaitCause.PROVING,
@@ -110,37 +58,96 @@ def _decide_when_proven(
             until_mono=until,
         )
     reason = AddressReason.RECOVERED if percent == 100 else AddressReason.STAGE
-    return return_order(standing, reason, f"its checks have passed for {wait_s:.0f} s", percent)
+    return _order(absence, reason, f"its checks have passed for {wait_s:.0f} s", percent)
 
 
-def return_order(
-    standing: Suspension, reason: AddressReason, sentence: str, percent: int = 100
-) -> AddressOrder:
+def _next_percent(situation: AddressSituation, absence: Suspension) -> int:
+    later = [stage for stage in RETURN_STAGES if stage > absence.percent]
+    return min(later) if absence.has_weights and situation.adaptive else 100
+
+
+def _proof(situation: AddressSituation, place: AddressPlace, absence: Suspension) -> tuple[float, float]:
+    """For how long the checks must pass, and until when. Passes from before the latest change prove nothing."""
+    now = situation.now.mono
+    wait_s = situation.ttl_s + STAGE_EXTRA_S if absence.percent else proving_s(absence.relapses)
+    passing_since = now if place.health.passing_since_mono is None else place.health.passing_since_mono
+    return wait_s, max(passing_since, now - situation.seconds_since(absence.changed_at)) + wait_s
+
+
+def _why_too_small(situation: AddressSituation, place: AddressPlace, percent: int) -> str:
+    """Describes the overload that the return would cause, if that is worse than now. Others that are due return with it."""
+    returning = {place.cluster: percent}
+    for other in situation.places:
+        absence = other.absence
+        if other is place or absence is None or not absence.active or other.cordoned or other.failing:
+            continue
+        if _proof(situation, other, absence)[1] <= situation.now.mono:
+            returning[other.cluster] = _next_percent(situation, absence)
+    outlook = situation.outlook
+    after = outlook.with_shares(outlook.with_returned(returning))
+    own = after.clusters.get(place.cluster)
+    if own is None or not own.overloaded:
+        return ""
+    is_worse = own.collapses or after.failing - outlook.now().failing >= CLEARLY_WORSE
+    return f"{describe_shortage(place.cluster, own)}; scale it up there" if is_worse else ""
+
+
+def _is_needed(situation: AddressSituation, place: AddressPlace, absence: Suspension) -> bool:
+    """Whether clients were measured to fail where they are, and would clearly do better here.
+
+    The returning clients must fail a third less often. Where nearly all fail, it is enough that twice as many are served.
+    """
+    failing_now = failing_share(situation.others(place))
+    if not place.answers or not failing_now:
+        return False
+    expected = place.failing
+    # An idle cluster that has relapsed before may pass its checks only for want of clients.
+    has_relapsed = absence.relapses and absence.cause is AddressReason.OUTLIER
+    if not expected and (place.health.passing_since_mono is None or has_relapsed):
+        expected = min(RELAPSED_SHARE_MAX, absence.failing_share or 1.0)
+    outlook = replace(
+        situation.outlook, errors={**situation.outlook.errors, place.cluster: Fraction(expected)}
+    )
+    shares = outlook.with_returned({place.cluster: 100})
+    gain = failing_now - float(outlook.with_shares(shares).failing)
+    clear_gain = min(failing_now * (1 - 1 / CLEARLY_TIMES), 1 - failing_now)
+    return gain > float(shares.get(place.cluster, 0)) * clear_gain
+
+
+def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Suspension) -> AddressOrder | None:
+    """Takes a move back if the failures that it has caused outnumber those that it avoids.
+
+    It has caused those of overloaded clusters. After the move of an outlier, it has also caused errors that began in all the
+    remaining clusters: they came with the clients.
+    """
+    was_undone = (
+        absence.undone_at is not None and situation.seconds_since(absence.undone_at) < RELAPSE_WINDOW_S
+    )
+    if was_undone or place.clients or not absence.settled or place.cordoned or not situation.adaptive:
+        return None
+    others = situation.others(place)
+    caused = [other for other in others if situation.began_to_fail_after(other, absence)]
+    if absence.cause is AddressReason.DEAD or len(caused) < len(others):
+        overloaded = situation.outlook.overloaded() if caused else ()
+        caused = [other for other in caused if other.cluster in overloaded]
+    failing_now = sum(other.clients * other.failing for other in caused)
+    avoided = place.usual_clients * (place.failing if place.answers else 1.0)
+    if not caused or failing_now < avoided:
+        return None
+    names = ", ".join(other.cluster for other in caused)
+    before = place.usual_clients * (absence.failing_share or 1.0)
+    sentence = f"{failing_share(caused):.0%} of the requests now fail in {names}, against {before:.0%} of all before the move"
+    if absence.cause is AddressReason.DEAD and place.answers and not place.finding:
+        # It has recovered, so this is a return that needs nobody's attention.
+        return _order(absence, AddressReason.NEEDED, sentence) if absence.active else None
+    return _order(absence, AddressReason.UNDO, sentence)
+
+
+def _order(absence: Suspension, reason: AddressReason, sentence: str, percent: int = 100) -> AddressOrder:
     return AddressOrder(
-        application=standing.application,
-        cluster=standing.cluster,
+        application=absence.application,
+        cluster=absence.cluster,
         percent=percent,
         reason=reason,
         sentence=sentence,
     )
-
-
-def _load(situation: AddressSituation, place: AddressPlace, percent: int) -> float:
-    return highest_load(situation, place, place.usual_clients * percent / 100)
-
-
-def _is_needed(situation: AddressSituation, place: AddressPlace, standing: Suspension) -> bool:
-    """Whether clients would clearly do better here than where they are. Only failing clients justify another version."""
-    if not place.answers:
-        return False
-    others, passes = situation.others(place), place.health.passing_since_mono is not None
-    expected = place.failing
-    # An idle cluster that has relapsed before may pass its checks only for want of clients.
-    if not expected and (not passes or (standing.relapses and standing.cause is AddressReason.OUTLIER)):
-        expected = min(RELAPSED_SHARE_MAX, standing.failing_share or 1.0)
-    expected = max(expected, 1 - 1 / max(1.0, _load(situation, place, 100) * MIN_READY_SHARE))
-    if failing_share(others) > min(CLEARLY_TIMES * expected, (1 + expected) / 2):
-        return True
-    if expected or place.other_version:
-        return False
-    return any(one.strained for one in others) and bool(short_workloads(situation, place))

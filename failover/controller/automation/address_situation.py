@@ -1,0 +1,85 @@
+"""Gathers the facts by which `planner/suspensions/` decides whether an application's addresses leave DNS, or return."""
+
+from collections.abc import Iterator
+
+from failover.controller.state.context import Context
+from failover.execution.guards.guard_context import GuardContext
+from failover.execution.guards.return_rules import automatic_moves, relapses_of
+from failover.model.ids import ClusterName
+from failover.model.policy import Application, WorkloadRef
+from failover.model.suspensions import AddressReason, Suspension, why_not_adaptive
+from failover.model.values import replace
+from failover.planner.clients.needs import outlook_of
+from failover.planner.desired.versions import why_other_version
+from failover.planner.fleet_view import FleetView
+from failover.planner.placement.eligibility import cordon_of
+from failover.planner.suspensions.situation import AddressPlace, AddressSituation
+
+
+def address_situation(context: Context, fleet: FleetView, application: Application) -> AddressSituation:
+    guards = context.guard_context()
+    clusters = [cluster for cluster in application.clusters if cluster in context.policy.fleet.region_of]
+    health = {cluster: context.services.of(application.name, cluster) for cluster in clusters}
+    outlook = outlook_of(fleet, application, health)
+    shares, usual_shares = outlook.shares, outlook.usual_shares
+    places = []
+    for cluster in (
+        cluster for cluster in outlook.clients.clusters if cluster in context.policy.fleet.region_of
+    ):
+        absence = _absence(application, cluster, guards)
+        places.append(
+            AddressPlace(
+                cluster=cluster,
+                health=health.get(cluster) or context.services.of(application.name, cluster),
+                clients=float(shares.get(cluster, 0)),
+                usual_clients=float(usual_shares.get(cluster, 0)),
+                answers=fleet.probes.serves(cluster, application),
+                cordoned=cordon_of(context.policy.fleet.cluster(cluster), fleet.snapshot.cordons) is not None,
+                other_version=why_other_version(fleet, application, cluster) if absence else "",
+                suspension=guards.suspensions.get((application.name, cluster)),
+                absence=absence,
+            )
+        )
+    return AddressSituation(
+        application=application,
+        places=tuple(places),
+        outlook=outlook,
+        ttl_s=outlook.clients.ttl_s,
+        now=guards.now,
+        pod_start_s=dict(_pod_start_times(fleet, application)),
+        adaptive=not why_not_adaptive(application, guards.single_by_volume),
+    )
+
+
+def _absence(application: Application, cluster: ClusterName, guards: GuardContext) -> Suspension | None:
+    """The standing suspension, or else the automatic move that awaits its failback, in the same form."""
+    last = guards.suspensions.get((application.name, cluster))
+    if last is None or not last.active or last.percent == 100:
+        moves = automatic_moves(application.name, cluster, guards)
+        if not moves:
+            return None
+        opened_at = min(move.opened_at for move in moves)
+        if last is None or last.changed_at < opened_at:  # the move has taken no suspension over
+            last = Suspension(
+                application=application.name,
+                cluster=cluster,
+                cause=AddressReason.DEAD,
+                since=opened_at,
+                percent=0,
+                reason=AddressReason.MOVED,
+                changed_at=opened_at,
+                run=moves[0].id,
+                undone_at=last.undone_at if last else None,
+            )
+        last = replace(last, percent=0, changed_at=last.since, names=())
+    return replace(last, relapses=relapses_of(application.name, cluster, guards))
+
+
+def _pod_start_times(fleet: FleetView, application: Application) -> Iterator[tuple[WorkloadRef, float]]:
+    """The quickest cluster counts, because a pod that lost its readiness for a while looks like a slow start."""
+    for workload in application.workloads:
+        states = (fleet.real_state(cluster, workload.ref) for cluster in application.clusters)
+        if times := [
+            state.longest_start_s for state in states if state and state.longest_start_s is not None
+        ]:
+            yield workload.ref, min(times)
