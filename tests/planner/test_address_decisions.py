@@ -2,19 +2,28 @@
 
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from fractions import Fraction
 from typing import Any
 
 import pytest
 
-from failover.model.inventory import Autoscaler, WorkloadState
+from failover.model.records import BaselineWeight
 from failover.model.service import FailureCause, FailureEvidence, ServiceHealth, ServiceState, Strength
 from failover.model.suspensions import AddressReason, SuspendedName, Suspension
 from failover.model.time import Now
-from failover.planner.suspensions.decision import ShiftStarts, decide_addresses
-from failover.planner.suspensions.load import head_start_s
-from failover.planner.suspensions.situation import AddressPlace, AddressSituation, ShiftStart, WorkloadSupply
-from tests.support.policies import WEB, policy
+from failover.model.verdict import VerdictKind
+from failover.planner.clients.outlook import Outlook
+from failover.planner.clients.replica_load import LoadSource, ReplicaLoad
+from failover.planner.clients.service import Need
+from failover.planner.fleet_view import published_values
+from failover.planner.records.clients import clients_of
+from failover.planner.suspensions.decision import TimesByCluster, decide_addresses
+from failover.planner.suspensions.leaving import head_start_s
+from failover.planner.suspensions.situation import AddressPlace, AddressSituation
+from tests.planner.fleet import ZONE, World, address, application, dns, entry, records, verdict
+from tests.support.policies import WEB
 
+NAMES = ("north", "south", "west")
 NOW = Now(wall=datetime(2030, 1, 1, tzinfo=UTC), mono=0.0)
 DEAD, OUTLIER, UNDO = AddressReason.DEAD, AddressReason.OUTLIER, AddressReason.UNDO
 Fields = dict[str, Any]
@@ -60,68 +69,114 @@ def suspended(
 
 
 def fleet(
-    *given: Fields, ready: tuple[int, ...] = (4, 6, 6), floor: int = 100, **state: Any
+    *given: Fields,
+    ready: tuple[int, ...] = (4, 6, 6),
+    floor: int = 100,
+    start_s: float | None = None,
+    **need: Any,
 ) -> AddressSituation:
-    """`given`: the fields of north, south and west. A cluster that is left out passes."""
-    fields = dict(zip(("north", "south", "west"), (*given, {}, {}), strict=False))
-    weights = {
-        name: one["suspension"].percent if "suspension" in one else 100 for name, one in fields.items()
-    }
-    places = (
-        AddressPlace(
-            cluster=name, clients=weights[name] / sum(weights.values()), usual_clients=1 / 3, **passes() | one
-        )
-        for name, one in fields.items()
+    """`given`: the fields of north, south and west. A cluster that is left out passes. `lost`: its API server is down too."""
+    fields = {name: passes() | own for name, own in zip(NAMES, (*given, {}, {}), strict=False)}
+    lost = [verdict(name, VerdictKind.DOWN) for name in NAMES if fields[name].pop("lost", False)]
+    weights = {}
+    for name, own in fields.items():
+        last = own["suspension"] = own.get("suspension") and replace(own["suspension"], cluster=name)
+        own.setdefault("absence", last if last and last.active else None)
+        weights[name] = own["absence"].percent if own["absence"] else 100
+    shop = application(floor=floor, dns=(replace(dns(clusters=NAMES), weighted=True),))
+    addresses = sorted(NAMES, key=address)
+    held = replace(
+        records(*map(address, addresses)),
+        weights=tuple(weights[name] for name in addresses),
+        resting=tuple(BaselineWeight(value=address(name), weight=100) for name in addresses),
     )
-    states = {
-        name: WorkloadState(ref=WEB, exists=True, wanted=12, ready=count, **state)
-        for name, count in zip(fields, ready, strict=True)
-    }
+    outlook = Outlook(
+        clients=clients_of(
+            shop, {(ZONE, *held.key): held}, published_values([entry(name) for name in NAMES]), NAMES
+        ),
+        needs={WEB: Need(**{"demand": 12, "resting": dict.fromkeys(NAMES, 4), "follows_names": True} | need)},
+        ready={(name, WEB): count for name, count in zip(NAMES, ready, strict=True)},
+    ).measured(
+        {name: own["health"] for name, own in fields.items()},
+        replace(World().snapshot.judgement, verdicts=tuple(lost)),
+        [own["suspension"] for own in fields.values() if own["suspension"]],
+        NOW,
+    )
+    places = (
+        AddressPlace(cluster=name, clients=weights[name] / sum(weights.values()), usual_clients=1 / 3, **own)
+        for name, own in fields.items()
+    )
     return AddressSituation(
-        application=replace(policy().applications[0], floor=floor),
+        application=shop,
         places=tuple(places),
-        workloads=(WorkloadSupply(demand=12, baseline=dict.fromkeys(fields, 4), states=states),),
+        outlook=outlook,
         ttl_s=60,
         now=NOW,
+        pod_start_s={} if start_s is None else {WEB: start_s},
     )
 
 
-def decided(situation: AddressSituation, cluster: str = "north", known: ShiftStarts | None = None) -> str:
+def decided(situation: AddressSituation, cluster: str = "north", known: TimesByCluster | None = None) -> str:
     found = decide_addresses(situation, known or {})
     if cluster in found.waits:
         return found.waits[cluster].cause
     return next(f"{one.reason} {one.percent}" for one in found.orders if one.cluster == cluster)
 
 
-def using(share: float) -> Autoscaler:
-    return Autoscaler(name="web", min_replicas=1, max_replicas=9, resource_version="1", utilisation=share)
+def stated(percent: int, *, collapses: bool) -> ReplicaLoad:
+    return ReplicaLoad(utilisation=Fraction(percent, 100), source=LoadSource.POLICY, collapses=collapses)
 
 
-SHORT, STRAINED = (4, 4, 4), {"strained": True}
+def measured(percent: int) -> ReplicaLoad:
+    return ReplicaLoad(utilisation=Fraction(percent, 100), source=LoadSource.AUTOSCALER)
+
+
+def evacuated(fields: Fields) -> Fields:
+    """The same absence after an evacuation has taken the suspension over."""
+    last = replace(fields["suspension"], reason=AddressReason.MOVED, names=())
+    return fields | {"suspension": replace(last, percent=100), "absence": last}
+
+
+SHORT = (4, 4, 4)
 DEAD_OUT, OUTLIER_OUT = fails(1, 40) | suspended(DEAD, 30), fails(0.3, 90) | suspended(OUTLIER, 30)
 DEAD_UNDONE = fails(1, 60) | suspended(DEAD, 20, percent=100, reason=UNDO)
 CASES = {
     "dead": (fleet(fails(1), ready=SHORT), "dead 0"),
     "dead beside a lossy cluster": (fleet(fails(1), fails(0.8)), "dead 0"),
-    "dead with slow pods": (fleet(fails(1), ready=SHORT, longest_start_s=60), "replicas"),
+    "dead with slow pods": (fleet(fails(1), ready=SHORT, start_s=60), "replicas"),
     "outlier": (fleet(fails(0.3)), "outlier 0"),
     "outlier beside a dead address that stays": (
         fleet(fails(0.3), fails(1, suspends=False)),
         "no-better-cluster",
     ),
-    "the milder of two outliers": (fleet(fails(0.2), fails(0.6)), "outlier 0"),
+    "the milder of two outliers": (fleet(fails(0.2), fails(0.6), ready=(6, 4, 12)), "outlier 0"),
     "failed before it took over": (fleet(fails(0.3, 90), DEAD_OUT, ready=(4, 0, 12)), "outlier 0"),
     "not compared": (fleet(fails(0.3, suspends=False)), "comparing"),
     "alike everywhere": (fleet(fails(0.3), fails(0.25), fails(0.3)), "no-better-cluster"),
-    "first signs of overload": (fleet(DEAD_OUT, STRAINED, STRAINED, ready=SHORT), "undo 100"),
-    "signs in the busiest cluster": (fleet(DEAD_OUT, STRAINED, ready=(4, 4, 5)), "undo 100"),
-    "one lossy network": (fleet(DEAD_OUT, STRAINED | fails(0.1), ready=SHORT), "still-failing"),
-    "one cluster collapses": (fleet(DEAD_OUT, STRAINED | fails(0.8), ready=SHORT), "undo 100"),
-    "signs with all replicas": (fleet(DEAD_OUT, STRAINED, STRAINED), "still-failing"),
-    "undone before": (
-        fleet(fails(1) | suspended(DEAD, 30, undone_at=NOW.wall), STRAINED, STRAINED, ready=SHORT),
+    "an outlier waits for pods that might be needed": (fleet(fails(0.3), ready=SHORT), "replicas"),
+    "an outlier beside idle replicas": (
+        fleet(fails(0.3), ready=SHORT, load=stated(30, collapses=True)),
+        "outlier 0",
+    ),
+    "a pod restarts, and nothing fails": (fleet(DEAD_OUT, ready=(4, 3, 4)), "still-failing"),
+    "one lossy network": (fleet(DEAD_OUT, fails(0.1), ready=SHORT), "still-failing"),
+    "the busiest cluster collapses": (fleet(DEAD_OUT, fails(0.8), ready=(4, 4, 5)), "undo 100"),
+    "a second cluster dies, and its peer bears as much": (
+        fleet(DEAD_OUT, fails(1), ready=SHORT),
         "still-failing",
     ),
+    "errors with all replicas": (fleet(DEAD_OUT, fails(0.8), fails(0.8)), "still-failing"),
+    "collapse after an evacuation": (fleet(evacuated(DEAD_OUT), fails(1), fails(1), ready=SHORT), "undo 100"),
+    "collapse long after the shift": (
+        fleet(fails(1) | suspended(DEAD, 900), fails(1), fails(1), ready=SHORT),
+        "still-failing",
+    ),
+    "undone before": (
+        fleet(fails(1) | suspended(DEAD, 30, undone_at=NOW.wall), fails(1), fails(1), ready=SHORT),
+        "still-failing",
+    ),
+    "cordoned": (fleet(suspended(DEAD, 900) | {"cordoned": True}), "refused"),
+    "cordoned, needed": (fleet(suspended(DEAD, 900) | {"cordoned": True}, fails(0.5)), "refused"),
     "shedding after the shift": (
         fleet(fails(1) | suspended(DEAD, 70), fails(0.17), fails(0.17), ready=SHORT),
         "still-failing",
@@ -130,7 +185,6 @@ CASES = {
         fleet(fails(1) | suspended(DEAD, 70), fails(1), fails(1), ready=SHORT),
         "undo 100",
     ),
-    "undone, pods start": (fleet(DEAD_UNDONE, ready=SHORT), "replicas"),
     "undone, pods ready": (fleet(DEAD_UNDONE), "dead 0"),
     "errors follow": (fleet(OUTLIER_OUT, fails(0.15), fails(0.15)), "undo 100"),
     "older errors": (fleet(OUTLIER_OUT, fails(0.15, 90), fails(0.15, 90)), "still-failing"),
@@ -155,7 +209,7 @@ CASES = {
     "a stage fails": (fleet(fails(0.3) | suspended(OUTLIER, 40, weights=True, percent=10)), "outlier 0"),
     "needed": (fleet(passes(1) | suspended(DEAD, 900), fails(0.2)), "needed 100"),
     "revived during an overload": (
-        fleet(passes(1) | suspended(DEAD, 30), STRAINED, ready=SHORT),
+        fleet(passes(1) | suspended(DEAD, 30), fails(0.2), fails(0.2), ready=SHORT),
         "needed 100",
     ),
     "the lesser evil": (fleet(fails(0.3) | suspended(OUTLIER, 900), fails(1), fails(1)), "needed 100"),
@@ -173,38 +227,33 @@ def test_the_decision_about_north(case: str) -> None:
     ("fields", "wait_s"),
     [
         ({}, 0),
-        ({"longest_start_s": 20}, 0),
-        ({"longest_start_s": 60}, 36),
-        ({"longest_start_s": 600}, 90),
-        ({"longest_start_s": 60, "floor": 66}, 0),
-        ({"longest_start_s": 60, "autoscaler": using(0.6)}, 0),
-        ({"longest_start_s": 60, "autoscaler": using(1.2)}, 60),
+        ({"start_s": 20}, 0),
+        ({"start_s": 60}, 36),
+        ({"start_s": 600}, 90),
+        ({"start_s": 60, "floor": 66}, 0),
+        ({"start_s": 60, "load": measured(60)}, 0),
+        ({"start_s": 60, "load": measured(100)}, 60),
+        ({"start_s": 60, "load": stated(80, collapses=False)}, 0),
+        ({"start_s": 50, "load": stated(64, collapses=True)}, 20),
     ],
 )
 def test_slow_pods_get_a_head_start(fields: Fields, wait_s: int) -> None:
-    situation = fleet(fails(1), ready=SHORT, **fields)
-    assert round(head_start_s(situation, situation.places[0])) == wait_s
-
-
-def test_lost_readiness_stops_the_shift_unless_the_new_pods_are_due() -> None:
-    known = {"north": ShiftStart(found_mono=-30, ready={"south": 4, "west": 4})}
-    assert decided(fleet(DEAD_OUT, ready=(4, 3, 4)), known=known) == "undo 100"
-    assert decided(fleet(DEAD_OUT, ready=(4, 3, 4), longest_start_s=35), known=known) == "still-failing"
+    assert round(head_start_s(fleet(fails(1), ready=SHORT, **fields), {"north"}, dead=True)) == wait_s
 
 
 @pytest.mark.parametrize("share", [0.3, 1])
 def test_an_overloaded_survivor_stays_until_its_errors_have_faded(share: float) -> None:
     overloaded = fleet(fails(1) | suspended(DEAD, 900), fails(share), ready=(0, 4, 12))
     assert decided(overloaded, "south") == "overloaded"
-    known, relieved = decide_addresses(overloaded, {}).starts, fleet({}, fails(share))
+    known, relieved = decide_addresses(overloaded, {}).times, fleet({}, fails(share))
     assert decided(relieved, "south", known) == "overloaded"
     assert decided(replace(relieved, now=replace(NOW, mono=120)), "south", known).endswith(" 0")
 
 
 @pytest.mark.parametrize(
-    ("dead_s", "ready", "expected"), [(40, 12, "dead 0"), (20, 12, "overloaded"), (40, 8, "overloaded")]
+    ("dead_s", "ready", "expected"), [(40, 12, "dead 0"), (20, 12, "overloaded"), (40, 8, "dead 0")]
 )
-def test_a_cluster_that_died_before_it_took_over_leaves_once_it_is_replaced(
+def test_a_cluster_that_died_before_it_took_over_is_not_taken_for_overloaded(
     dead_s: float, ready: int, expected: str
 ) -> None:
     """South has had errors for 90 s, and the clients of north for 30 s."""
@@ -228,46 +277,41 @@ def test_a_failure_after_anothers_recovery_is_not_taken_for_overload(failing_s: 
 @pytest.mark.parametrize(
     ("ready", "south", "expected"),
     [
-        (3, DEAD_OUT, "not-ready"),
-        (4, DEAD_OUT, "recovered 100"),
-        (3, suspended(DEAD, 500), "recovered 100"),
+        (4, DEAD_OUT, "not-ready"),
+        (5, DEAD_OUT, "recovered 100"),
+        (4, suspended(DEAD, 500), "recovered 100"),
     ],
 )
 def test_a_return_counts_the_clients_of_addresses_that_stay_suspended(
     ready: int, south: Fields, expected: str
 ) -> None:
-    assert decided(fleet(suspended(DEAD, 500), south, ready=(ready, 3, 12))) == expected
+    assert decided(fleet(suspended(DEAD, 500), south, ready=(ready, 4, 12))) == expected
 
 
-@pytest.mark.parametrize("field", ["workloads", "other_workloads"])
 @pytest.mark.parametrize(("west", "expected"), [(12, "not-ready"), (4, "recovered 100")])
-def test_a_return_counts_the_clients_of_an_evacuated_cluster(field: str, west: int, expected: str) -> None:
-    situation = fleet(suspended(DEAD, 500), DEAD_OUT, ready=(3, 0, west))
-    north, south, last = situation.places
-    evacuated = replace(situation, places=(north, replace(south, suspension=None), last), workloads=())
-    assert decided(replace(evacuated, **{field: situation.workloads})) == expected
+def test_a_return_counts_the_clients_of_an_evacuated_cluster(west: int, expected: str) -> None:
+    assert decided(fleet(suspended(DEAD, 500), evacuated(DEAD_OUT), ready=(3, 0, west))) == expected
 
 
 @pytest.mark.parametrize(
-    ("count", "usual", "relapses", "passing_s", "expected"),
+    ("count", "usual", "percent", "expected"),
     [
-        (1, 1, 1, 800, "not-ready"),
-        (3, 3, 1, 800, "recovered 100"),
-        (3, 4, 1, 800, "not-ready"),
-        (4, 6, 1, 800, "recovered 100"),
-        (1, 4, 0, 800, "recovered 100"),
-        (1, 4, 1, 200, "recovered 100"),
+        (1, 4, 67, "not-ready"),
+        (1, 1, 67, "recovered 100"),
+        (1, 4, 30, "recovered 100"),
+        (3, 4, 67, "recovered 100"),
+        (3, 4, 90, "not-ready"),
     ],
 )
-def test_a_cluster_that_was_scaled_too_low_gets_one_try(
-    count: int, usual: int, relapses: int, passing_s: int, expected: str
+def test_a_cluster_that_was_scaled_down_returns_only_if_it_carries_its_share(
+    count: int, usual: int, percent: int, expected: str
 ) -> None:
-    situation = fleet(passes(passing_s) | suspended(OUTLIER, 900, relapses=relapses))
-    (web,) = situation.workloads
-    scaled = WorkloadSupply(
+    situation = fleet(
+        suspended(OUTLIER, 900),
+        ready=(count, 6, 6),
         demand=8 + count,
+        resting={"north": count, "south": 4, "west": 4},
         usual={"north": usual},
-        baseline={**web.baseline, "north": count},
-        states={**web.states, "north": replace(web.states["north"], wanted=count, ready=count)},
+        load=stated(percent, collapses=False),
     )
-    assert decided(replace(situation, workloads=(scaled,))) == expected
+    assert decided(situation) == expected

@@ -1,16 +1,15 @@
 """After a loss, harms are compared: what can go goes, the rest waits alone, and clients leave a dead address early."""
 
 from dataclasses import replace
-from fractions import Fraction
 
 import pytest
 
 from failover.model.ids import VantageName
 from failover.model.policy import OnShortage
 from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
+from failover.model.traffic import StatedLoad
 from failover.model.verdict import VerdictKind, Vote, VoteView
 from failover.model.zones import Publish
-from failover.planner.clients.ready_threshold import ready_before_clients_move
 from tests.planner.fleet import (
     World,
     address,
@@ -36,19 +35,21 @@ def seen_by_one(world: World, cluster: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("floor", "failing", "on_shortage", "needed"),
+    ("floor", "load", "on_shortage", "needed"),
     [
-        (100, Fraction(1, 5), OnShortage.PARTIAL, 17),  # 3 are missing, and 4 of 20 clients fail
-        (100, Fraction(3, 5), OnShortage.PARTIAL, 14),  # two thirds of the demand
-        (60, Fraction(1, 5), OnShortage.PARTIAL, 12),  # the policy asks for less
-        (100, Fraction(1, 5), OnShortage.HOLD, 20),
+        (100, StatedLoad(), OnShortage.PARTIAL, 15),  # the assumed two thirds of 18, and a quarter more
+        (100, StatedLoad(utilisation=0.4), OnShortage.PARTIAL, 8),
+        (100, StatedLoad(utilisation=0.4, collapses=True), OnShortage.PARTIAL, 9),
+        (60, StatedLoad(), OnShortage.PARTIAL, 11),  # the floor caps the wait
+        (100, StatedLoad(utilisation=0.4), OnShortage.HOLD, 18),
     ],
 )
-def test_clients_move_once_fewer_replicas_are_missing_than_clients_are_failing(
-    floor: int, failing: Fraction, on_shortage: OnShortage, needed: int
+def test_an_evacuation_moves_clients_once_the_ready_replicas_carry_them(
+    floor: int, load: StatedLoad, on_shortage: OnShortage, needed: int
 ) -> None:
-    found = ready_before_clients_move(application(floor=floor, on_shortage=on_shortage), 20, failing)
-    assert found == needed
+    shop = replace(application(floor=floor, on_shortage=on_shortage), load=load)
+    steps = World(applications=[shop]).lose("west").steps
+    assert next(step for step in steps if isinstance(step, WaitReadyStep)).threshold(18) == needed
 
 
 def test_one_witness_makes_a_target_that_gets_the_replicas_for_its_clients() -> None:

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from failover.execution.guards.harm_rules import RECOVERED_READY_SHARE
+from failover.execution.guards.harm_rules import AFTER_RECOVERY
 from failover.model.ids import RegionName, VantageName
 from failover.model.members import BaselineWeight, Member, Routing
 from failover.model.observation import Outcome
@@ -16,6 +16,8 @@ from failover.model.policy import Mode, OnShortage, VantageEntry
 from failover.model.records import RecordChange
 from failover.model.verdict import SignalState, VerdictKind, Vote, VoteView
 from failover.planner.clients.latest_probes import LatestProbes
+from failover.planner.clients.outlook import Outlook
+from failover.planner.clients.replica_load import ASSUMED_LOAD, ReplicaLoad
 from failover.planner.clients.served_shares import ServedShares
 from failover.planner.clients.service import Need
 from failover.planner.fleet_view import published_values
@@ -175,10 +177,10 @@ def test_a_run_waits_for_the_next_probe_of_a_gaining_cluster_whose_newest_one_ha
     (before,) = world.record_sets
     comparison = ServedShares(
         application=shop,
-        clients=clients_of(shop, {(ZONE, *before.key): before}, values, THREE),
-        needs={},
+        outlook=Outlook(
+            clients=clients_of(shop, {(ZONE, *before.key): before}, values, THREE), needs={}, ready={}
+        ),
         probes=LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono),
-        ready={},
         ready_after={},
         after_loss=True,
         can_wait=can_wait,
@@ -231,10 +233,10 @@ def test_a_secondary_stays_on_while_its_primary_fails(primary: Outcome, refused:
     after = replace(before, weights=tuple(int(not one.secondary) for one in members))
     comparison = ServedShares(
         application=shop,
-        clients=clients_of(shop, {(ZONE, *before.key): before}, values, THREE),
-        needs={},
+        outlook=Outlook(
+            clients=clients_of(shop, {(ZONE, *before.key): before}, values, THREE), needs={}, ready={}
+        ),
         probes=LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono),
-        ready={},
         ready_after={},
         after_loss=False,
     )
@@ -243,17 +245,24 @@ def test_a_secondary_stays_on_while_its_primary_fails(primary: Outcome, refused:
 
 
 def is_refused(
-    world: World, had: tuple[str, ...], gets: tuple[str, ...], ready: dict[str, int], **fields: Any
+    world: World,
+    had: tuple[str, ...],
+    gets: tuple[str, ...],
+    ready: dict[str, int],
+    load: ReplicaLoad = ASSUMED_LOAD,
+    **fields: Any,
 ) -> bool:
     """Whether a name may not change from the clusters `had` to `gets`. Its clients need 18 replicas."""
     (shop,), before = world.applications, records(*map(address, had))
     counts = {(name, ref()): count for name, count in ready.items()}
     comparison = ServedShares(
         application=shop,
-        clients=clients_of(shop, {(ZONE, *before.key): before}, published_values(world.entries), THREE),
-        needs={ref(): Need(demand=18, resting=dict.fromkeys(THREE, 6), follows_names=True)},
+        outlook=Outlook(
+            clients=clients_of(shop, {(ZONE, *before.key): before}, published_values(world.entries), THREE),
+            needs={ref(): Need(demand=18, resting=dict.fromkeys(THREE, 6), follows_names=True, load=load)},
+            ready=counts,
+        ),
         probes=LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono),
-        ready=counts,
         ready_after=counts,
         **{"after_loss": True} | fields,
     )
@@ -308,7 +317,7 @@ def test_a_cluster_that_answers_without_the_application_gains_no_served_clients(
 def test_clients_leave_a_recovered_cluster_only_for_all_their_replicas(count: int, refused: bool) -> None:
     ready = {EAST: 6, NORTH: count, WEST: count}
     assert not is_refused(fleet(), THREE, (NORTH, WEST), ready)
-    assert is_refused(fleet(), THREE, (NORTH, WEST), ready, ready_share=RECOVERED_READY_SHARE) is refused
+    assert is_refused(fleet(), THREE, (NORTH, WEST), ready, load=AFTER_RECOVERY) is refused
 
 
 @pytest.mark.parametrize(("passes", "waits"), [((1, 2), True), ((1, 9), False), ((3, 3), False)])
@@ -350,10 +359,12 @@ def test_clients_that_the_provider_has_moved_go_to_a_failing_standby_only_if_the
     ready = {(NORTH, ref()): north_ready, (WEST, ref()): 9}
     comparison = ServedShares(
         application=shop,
-        clients=replace(clients, withheld={shop.dns[0]: frozenset({address(EAST)})} if withheld else {}),
-        needs={ref(): Need(demand=18, resting=dict.fromkeys(THREE, 6), follows_names=True)},
+        outlook=Outlook(
+            clients=replace(clients, withheld={shop.dns[0]: frozenset({address(EAST)})} if withheld else {}),
+            needs={ref(): Need(demand=18, resting=dict.fromkeys(THREE, 6), follows_names=True)},
+            ready=ready,
+        ),
         probes=LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono),
-        ready=ready,
         ready_after=ready,
         after_loss=True,
         measured={name: Fraction(percents[name], 100) for name in THREE if name in percents},

@@ -79,6 +79,13 @@ class Outlook:
     def usual_shares(self) -> Shares:
         return self.clients.baseline_shares(self.baseline)
 
+    @property
+    def cautious(self) -> "Outlook":
+        """The same facts, if a load that was not measured is as high as it may be."""
+        return replace(
+            self, needs={ref: replace(need, load=need.load.cautious) for ref, need in self.needs.items()}
+        )
+
     def now(self) -> Estimate:
         return self.with_shares(self.shares)
 

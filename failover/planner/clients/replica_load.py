@@ -3,7 +3,7 @@
 from enum import StrEnum
 from fractions import Fraction
 
-from failover.model.values import value_type
+from failover.model.values import replace, value_type
 
 ASSUMED_UTILISATION = Fraction(2, 3)
 """Where nothing is known, a replica carries 1.5 times its usual load: enough for the loss of one of three clusters."""
@@ -34,10 +34,14 @@ class ReplicaLoad:
 
     @property
     def cautious_utilisation(self) -> Fraction:
-        """The utilisation by which clients wait for replicas that are still starting. Such a wait is short."""
+        """The utilisation to go by where an overload might end in a collapse."""
         if self.collapses is False or self.source not in (LoadSource.POLICY, LoadSource.ASSUMED):
             return self.utilisation
         return min(Fraction(1), self.utilisation * GUESS_ERROR)
+
+    @property
+    def cautious(self) -> "ReplicaLoad":
+        return replace(self, utilisation=self.cautious_utilisation)
 
 
 ASSUMED_LOAD = ReplicaLoad()

@@ -137,7 +137,7 @@ class ServedShares:
         needs = {
             ref: need for ref, need in self.outlook.needs.items() if self.after_loss or need.follows_names
         }
-        outlook = replace(self.outlook, clients=before, needs=needs)
+        outlook = replace(self.outlook, clients=before, needs=needs, ready=self._counted(self.outlook.ready))
         had, gets = outlook.shares, after.shares(outlook.baseline)
         gaining = {name for name, share in gets.items() if share > had.get(name, 0)}
         unmeasured = gaining - outlook.errors.keys()
@@ -154,8 +154,10 @@ class ServedShares:
         errors |= {name: self.measured[name] for name in lossy}
         outlook = replace(outlook, errors=errors, own_faults={*outlook.own_faults, *unserved, *lossy})
         # Clients whom the provider sends to a record outside the fleet are in neither estimate.
-        now, then = outlook.now(), outlook.with_shares(gets, self.ready_after)
+        now, then = outlook.now(), outlook.with_shares(gets, self._counted(self.ready_after))
         harm = (sum(had.values()) - now.failing) - (sum(gets.values()) - then.failing)
+        if self.application.load.collapses:
+            then = outlook.cautious.with_shares(gets, self._counted(self.ready_after))
         failing = sorted(name for name in gaining if errors.get(name) and name not in outlook.overloaded())
         short = sorted(name for name in gaining.difference(failing) if then.clusters[name].overloaded)
         collapsing = self.application.load.collapses and any(then.clusters[name].collapses for name in short)
@@ -176,6 +178,10 @@ class ServedShares:
             application=self.application.name,
             overridable=True,
         )
+
+    def _counted(self, ready: ReplicaCounts) -> ReplicaCounts:
+        """In a planned move the checks say whether a cluster without replicas serves: a request may start them."""
+        return ready if self.after_loss else {place: count for place, count in ready.items() if count}
 
     def _fails(self, cluster: ClusterName) -> bool:
         """Whether the cluster's latest probes fail, and no person has overridden them."""

@@ -83,10 +83,13 @@ class Service:
 
     @property
     def least(self) -> dict[ClusterName, int]:
-        """The fewest replicas that carry the clients whom each cluster may get."""
-        return {
-            name: ceil(self.supply.replicas_to_carry(name, share)) for name, share in self.peak_shares.items()
-        }
+        """The fewest replicas that carry the clients whom each cluster may get, with a margin if they collapse."""
+        supply = (
+            replace(self.supply, load=self.supply.load.cautious)
+            if self.supply.load.collapses
+            else self.supply
+        )
+        return {name: ceil(supply.replicas_to_carry(name, share)) for name, share in self.peak_shares.items()}
 
     @property
     def served(self) -> Fraction:

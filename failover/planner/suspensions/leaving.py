@@ -130,7 +130,7 @@ def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], 
     For example, the load would rise from 0.8 to 1.2, which takes it past 1 after half of a TTL of 60 s. If pods need 50 s, the
     address leaves after 20 s. The wait is at most `REPLICA_WAIT_S`, and ends once the policy's `floor` is ready.
     """
-    outlook, wait_s = situation.outlook, 0.0
+    outlook, wait_s = situation.outlook.cautious, 0.0
     shares = outlook.without(leaving)
     divisions = outlook.clients.divisions(shares, outlook.usual_shares)
     for supply in outlook.supplies(shares, outlook.ready):
@@ -142,9 +142,8 @@ def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], 
             ready=ready, demand=int(supply.demand), floor=situation.application.floor
         ):
             continue
-        cautious = replace(supply, load=replace(supply.load, utilisation=supply.load.cautious_utilisation))
-        for cluster, after in estimate(divisions, [cautious], {}).clusters.items():
-            before = cautious.load_in(cluster, outlook.shares[cluster]) or 0
+        for cluster, after in estimate(divisions, [supply], {}).clusters.items():
+            before = supply.load_in(cluster, outlook.shares[cluster]) or 0
             if after.load is not None and after.overloaded:
                 bearable = (1 - before) / (after.load - before) if before < 1 < after.load < inf else 0
                 wait_s = max(wait_s, (start_s or REPLICA_WAIT_S) - float(bearable) * situation.ttl_s)

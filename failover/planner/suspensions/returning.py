@@ -83,7 +83,7 @@ def _why_too_small(situation: AddressSituation, place: AddressPlace, percent: in
             continue
         if _proof(situation, other, absence)[1] <= situation.now.mono:
             returning[other.cluster] = _next_percent(situation, absence)
-    outlook = situation.outlook
+    outlook = situation.outlook.cautious  # clients are served where they are, so nothing is worth a risk
     after = outlook.with_shares(outlook.with_returned(returning))
     own = after.clusters.get(place.cluster)
     if own is None or not own.overloaded:
