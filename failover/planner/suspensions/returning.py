@@ -131,7 +131,10 @@ def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Suspe
         overloaded = situation.outlook.overloaded() if caused else ()
         caused = [other for other in caused if other.cluster in overloaded]
     failing_now = sum(other.clients * other.failing for other in caused)
-    avoided = place.usual_clients * (place.failing if place.answers else 1.0)
+    avoided = place.usual_clients * place.failing
+    if not place.answers:
+        # Clients may get through an overload by trying again, but never at a dead address. So the overload must be clearly worse.
+        avoided = min(CLEARLY_TIMES * place.usual_clients, (1 + place.usual_clients) / 2)
     if not caused or failing_now < avoided:
         return None
     names = ", ".join(other.cluster for other in caused)
