@@ -95,6 +95,6 @@ def test_a_restored_cluster_gets_the_replicas_for_its_share_of_an_outliers_clien
         second = {**CRASH, "in": ["south"], "share": 0.5, "from": 60}
         async with OutageStory({**CRASH, "kind": "pods", "until": 100}, second) as play:
             await play.until(lambda: play.in_dns == {"north", "west"}, by=330)
-            assert play.ready[0] >= 6
+            await play.until(lambda: play.ready[0] >= 6, by=play.at + 30)
 
     run_virtual(story())

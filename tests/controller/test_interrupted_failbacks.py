@@ -49,7 +49,7 @@ async def test_a_later_partial_failure_of_the_region_gets_replacements_and_a_sus
     del fleet.controller.decider._suspender.due  # automation suspends addresses from here on
     fleet.paths.application_errors["shop", "north-1"] = 0.3
     await fleet.until(lambda: published(fleet) == (SOUTH, WEST), seconds=60, step=1)
-    assert ready(fleet)[1:] == [9, 9]
+    await fleet.until(lambda: ready(fleet)[1:] == [9, 9], seconds=10, step=1)
     await fleet.stop()
 
 

@@ -138,9 +138,6 @@ def test_a_slow_leader_pauses_its_own_bursts_until_a_dead_address_has_left(
         await fleet.clock.sleep(5)
         await fleet.fail()
         monkeypatch.setattr(RecordSteps, stuck_in, lambda *_: asyncio.sleep(60))
-        monkeypatch.setattr(
-            "failover.execution.guards.suspension_rules.suspension_shortage", lambda *_, **__: ""
-        )
         assert await fleet.order(0, reason=reason, wait=False) == "running"
         monkeypatch.setattr(fleet.context.checks, "order_bursts", lambda: order)
         monkeypatch.setattr(controller.vantage, "burst", followed.append)

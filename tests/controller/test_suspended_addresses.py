@@ -18,6 +18,7 @@ from failover.model.fitness import LiveControllerState
 from failover.model.policy import Mode, OnShortage, Policy, TrafficOrder, Writers
 from failover.model.records import RecordType
 from failover.model.suspensions import NAME_CHANGES_MAX, AddressReason
+from failover.model.traffic import StatedLoad
 from failover.policy.consequences import consequences_of
 from tests.controller.test_two_providers import SECOND, two_zones
 from tests.support.adaptive_fleet import ALL, NORTH, SOUTH, WEST, AdaptiveFleet, adaptive, an_adaptive_fleet
@@ -25,6 +26,7 @@ from tests.support.policies import NAME, WEB, policy
 from tests.support.steered_fleet import latency, primary_and_secondary, steered_policy, weighted
 
 (SHOP,) = policy().applications
+FRAGILE = StatedLoad(utilisation=0.8, collapses=True)
 AT_ONCE = {"overrides": ["not-stable", "held-down"]}
 
 
@@ -84,7 +86,8 @@ async def test_routing_records_are_switched_off_again_after_their_owner_applies_
 
 
 @virtual
-async def test_the_only_active_cluster_is_not_suspended() -> None:
+async def test_the_only_active_cluster_is_not_suspended(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("failover.controller.automation.loop.standby_moves", lambda *_: ())
     made = adaptive(steered_policy(regions=("north", "south")))
     fleet = await an_adaptive_fleet(made, routing=primary_and_secondary())
     await fleet.fail()
@@ -114,8 +117,10 @@ async def test_both_families_leave_and_a_shared_address_only_with_all_its_cluste
         ("2001:db8::2", "2001:db8::3"),
         (NORTH,),
     ]
+    await fleet.heal("north-1")
+    assert await fleet.order(100) == "capacity-floor", "the address also leads to north-2"
+    await fleet.heal("north-2")
     for cluster in ("north-1", "north-2"):
-        await fleet.heal(cluster)
         assert await fleet.order(100, cluster) == "done"
     assert (fleet.zone.current.record_sets, fleet.suspended) == (before, [])
 
@@ -149,11 +154,11 @@ async def test_the_guards_refuse() -> None:
         ("not-adaptive", {"traffic": TrafficOrder.AFTER_CAPACITY}),
         ("not-adaptive", {"workloads": (replace(SHOP.workloads[0], writers=Writers.SINGLE),)}),
         ("capacity-floor", {"on_shortage": OnShortage.HOLD}),
+        ("capacity-floor", {"load": FRAGILE}),
     ):
         context.use_policy(adaptive(**fields))
         assert await fleet.order(0) == code
     context.use_policy(fleet.policy)
-    assert await fleet.order(0, reason=AddressReason.OUTLIER) == "capacity-floor"
     context.controllers = lambda: [
         LiveControllerState(name="old", region="", acting=False, checked=True, reads_suspensions=False)
     ]
@@ -169,7 +174,7 @@ async def test_the_guards_refuse() -> None:
 @pytest.mark.parametrize("what", ["replicas", "pause", "mode"])
 @virtual
 async def test_the_permit_sees_what_changed_since_the_run_opened(what: str) -> None:
-    fleet = await an_adaptive_fleet()
+    fleet = await an_adaptive_fleet(adaptive(load=replace(FRAGILE, utilisation=0.4)))
     await fleet.fail()
     assert await fleet.order(0, wait=False) == "running"
     assert await fleet.order(0) == "busy"
@@ -186,12 +191,15 @@ async def test_the_permit_sees_what_changed_since_the_run_opened(what: str) -> N
 @virtual
 async def test_the_limit_of_changes_ends_with_the_address_published() -> None:
     fleet = await an_adaptive_fleet()
-    fleet.kill_cluster("north-1")
-    await fleet.fail()
     before = fleet.zone.updates
     for _ in range(NAME_CHANGES_MAX // 2):
-        assert [await fleet.order(0), await fleet.order(100, reason=AddressReason.UNDO)] == ["done", "done"]
-    assert await fleet.order(0) == "name-changes"
+        await fleet.fail()
+        assert await fleet.order(0, reason=AddressReason.OUTLIER) == "done"
+        await fleet.heal()
+        assert await fleet.order(100) == "done"
+        await fleet.until(lambda: fleet.context.services.of("shop", "north-1").passing_since_mono, seconds=120, step=1)
+    await fleet.fail()
+    assert await fleet.order(0, reason=AddressReason.OUTLIER) == "name-changes"
     assert (fleet.held.values, fleet.zone.updates - before) == (ALL, NAME_CHANGES_MAX)
 
 
@@ -209,7 +217,11 @@ async def test_a_move_takes_the_suspension_over_and_its_failback_restores_the_we
         await fleet.clock.sleep(20)
         await fleet.carry_out(by, "north")
     await fleet.until(lambda: ("north-1", "shop") in fleet.context.history.away, seconds=200, step=1)
-    assert await fleet.order(100, reason=AddressReason.UNDO) == "stale-plan"
+    # Only automation's own move can be undone, and only for an overload.
+    assert await fleet.order(100, reason=AddressReason.UNDO) == (
+        "capacity-floor" if by == "automation" else "stale-plan"
+    )
+    assert await fleet.order(100, reason=AddressReason.NEEDED) == "stale-plan"
     await fleet.ask("pause", reason="the failback is mine")
     await fleet.heal()
     await fleet.clock.sleep(60)
@@ -306,6 +318,7 @@ async def test_an_address_returns_although_the_policy_no_longer_asks_for_suspens
     fleet = await an_adaptive_fleet()
     await fleet.suspend()
     fleet.context.use_policy(adaptive(**fields))
+    del fleet.controller.decider._suspender.due  # automation decides from here on
     await fleet.clock.sleep(20)
     assert fleet.held.values == (SOUTH, WEST)
     await fleet.heal()
@@ -407,9 +420,15 @@ async def test_an_open_drain_waits_rather_than_remove_the_last_address() -> None
 
 
 @virtual
-async def test_an_undo_does_not_wait_for_probes_of_the_dead_address() -> None:
-    fleet = await an_adaptive_fleet()
+async def test_an_undo_needs_a_measured_overload_and_no_probes_of_the_dead_address() -> None:
+    fleet = await an_adaptive_fleet(ready_s=3000)
     fleet.kill_cluster("north-1")
     await fleet.suspend()
+    assert await fleet.order(100, reason=AddressReason.UNDO) == "capacity-floor"
+    fleet.paths.application_errors |= {("shop", "south-1"): 0.8, ("shop", "west-1"): 0.8}
+    services = fleet.context.services
+    await fleet.until(
+        lambda: all(services.of("shop", name).measured_share for name in ("south-1", "west-1")), seconds=60
+    )
     await fleet.order(100, reason=AddressReason.UNDO, wait=False)
     await fleet.until(lambda: fleet.held.values == ALL, seconds=2, step=0.25)

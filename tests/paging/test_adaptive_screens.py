@@ -5,7 +5,7 @@ from typing import Any
 
 from failover.controller.status.run_rows import run_row
 from failover.execution.guards.rules import refuse
-from failover.lab.simulation.fleet import PAGER
+from failover.lab.simulation.fleet import PAGER, WEB
 from failover.lab.virtual import run_virtual
 from failover.model.journal import RunState, StepState
 from failover.status.condition import Condition, Rank
@@ -42,7 +42,7 @@ def test_unread_replicas_are_unknown() -> None:
         async with OutageStory(
             {"kind": "api-server", "in": ["south", "west"]}, {**ERRORS, "from": 45}
         ) as outage:
-            told = f"it is unknown how many can serve in {CLUSTERS['south']}, {WEST}"
+            told = f"it is unknown how many replicas of {WEB} can serve in {CLUSTERS['south']}, {WEST}"
             await outage.until(lambda: outage.at > 55 and told in outage.world.status_text(), by=150)
 
     run_virtual(story())

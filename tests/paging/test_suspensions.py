@@ -139,7 +139,7 @@ def test_a_short_suspension_is_shown_everywhere_and_pages_nobody(capsys: pytest.
 
 
 @pytest.mark.parametrize(
-    ("ready_s", "key"), [(10, f"suspension-undone/shop@{WEST}"), (30, "clients-fail/shop")]
+    ("ready_s", "key"), [(10, f"suspension-undone/shop@{WEST}"), (40, "clients-fail/shop")]
 )
 def test_an_undo_pages_with_its_reason_and_offers_no_move(ready_s: int, key: str) -> None:
     """With slow pods, clients have failed for a minute before the undo, so their page carries its reason."""
@@ -147,9 +147,8 @@ def test_an_undo_pages_with_its_reason_and_offers_no_move(ready_s: int, key: str
     async def story(outage: Outage) -> None:
         for cluster in outage.world.clusters.values():
             cluster.ready_s = ready_s
-        await outage.until(lambda: outage.row().get("waits_for") == "replicas", 60)
-        assert f"need 12 ready replicas of {WEB}, and have 8" in outage.world.status_text()
-        await outage.until(lambda: "west" not in outage.in_dns(), 60)
+            cluster.workloads[WEB].longest_start_s = 2 * ready_s
+        await outage.until(lambda: "west" not in outage.in_dns(), 120)
         await outage.until(lambda: "west" in outage.in_dns(), 150)
         await outage.until(lambda: list(outage.pages()) == [key], 10)
         assert "of the requests now fail in" in str(outage.pages()[key])

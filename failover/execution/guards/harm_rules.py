@@ -4,7 +4,7 @@ The plan may be minutes old by then. For example, it moves `shop` from `east` to
 failed. The check therefore uses the latest probes and replica counts.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from fractions import Fraction
 
 from failover.execution.guards.evidence import still_failing
@@ -15,7 +15,7 @@ from failover.model.ids import ClusterName, ZoneName
 from failover.model.journal import Run
 from failover.model.plan import Plan
 from failover.model.policy import Application
-from failover.model.reasons import Refusal
+from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.records import RecordChange, ZoneChange
 from failover.model.service import ServiceReader
 from failover.model.suspensions import AddressChange, Suspension
@@ -58,7 +58,7 @@ def harm_refusal(
         return
     changes = [(change.zone, item) for item in change.changes]
     if orders := plan.addresses.get(application.name):
-        yield from address_harm_refusal(orders, changes, application, situation)
+        yield from address_harm_refusal(orders, changes, application, situation, plan.overrides)
         return
     is_over = bool(plan.sources) and all(
         _has_recovered(name, application, run, situation) for name in plan.sources
@@ -112,12 +112,19 @@ def address_harm_refusal(
     changes: Iterable[tuple[ZoneName | None, RecordChange]],
     application: Application,
     situation: GuardContext,
+    overrides: Collection[str] = (),
 ) -> Iterator[Refusal]:
     """The harm check for a suspension, an undo or a restore. Such a cluster fails partly, so measurements outweigh probes."""
     reading = situation.readiness
     if reading.clients is None:
         return
     health = {name: situation.service_of(application.name, name, None) for name in application.clusters}
+    if FAILING_CHECK in overrides:  # a person says that these clusters serve
+        health = {
+            name: own
+            for name, own in health.items()
+            if all(name != change.order.cluster for change in orders)
+        }
     outlook = Outlook(clients=reading.clients, needs=reading.needs, ready=reading.last_ready)
     refusal = ServedShares(
         application=application,
@@ -127,6 +134,7 @@ def address_harm_refusal(
         probes=situation.probes,
         ready_after=reading.last_ready,
         after_loss=True,
+        overrides=overrides,
         must_help=not orders[0].order.percent,
     ).refusal(changes)
     if refusal is not None:

@@ -59,6 +59,8 @@ class ServedShares:
         if self.application.databases and not self.must_help:
             return None
         for zone, change in changes:
+            if change.after.same_data(change.before):
+                continue
             names = {
                 name: change.before
                 for name, held in self.outlook.clients.names.items()

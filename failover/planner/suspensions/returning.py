@@ -45,7 +45,9 @@ def decide_return(
         return SuspensionWait(cause=SuspensionWaitCause.REFUSED, sentence="the cluster is cordoned")
     if _is_needed(situation, place, absence):
         return _order(absence, AddressReason.NEEDED, "clients fail in the other clusters")
-    if place.health.passing_since_mono is None or place.failing:
+    # Only adaptive applications get the bursts of checks that prove a recovery.
+    passes = place.health.passing_since_mono is not None if situation.adaptive else not place.health.failures
+    if not passes or place.failing:
         return SuspensionWait(cause=SuspensionWaitCause.STILL_FAILING, sentence="its checks do not pass yet")
     percent = _next_percent(situation, absence)
     if obstacle := place.other_version or _why_too_small(situation, place, percent):
@@ -69,6 +71,8 @@ def _next_percent(situation: AddressSituation, absence: Suspension) -> int:
 def _proof(situation: AddressSituation, place: AddressPlace, absence: Suspension) -> tuple[float, float]:
     """For how long the checks must pass, and until when. Passes from before the latest change prove nothing."""
     now = situation.now.mono
+    if not situation.adaptive:
+        return 0.0, now
     wait_s = situation.ttl_s + STAGE_EXTRA_S if absence.percent else proving_s(absence.relapses)
     passing_since = now if place.health.passing_since_mono is None else place.health.passing_since_mono
     return wait_s, max(passing_since, now - situation.seconds_since(absence.changed_at)) + wait_s
