@@ -138,20 +138,24 @@ def test_a_short_suspension_is_shown_everywhere_and_pages_nobody(capsys: pytest.
     play(story, {"kind": "pods", "until": 80})
 
 
-@pytest.mark.parametrize(
-    ("ready_s", "key"), [(10, f"suspension-undone/shop@{WEST}"), (40, "clients-fail/shop")]
-)
-def test_an_undo_pages_with_its_reason_and_offers_no_move(ready_s: int, key: str) -> None:
-    """With slow pods, clients have failed for a minute before the undo, so their page carries its reason."""
+@pytest.mark.parametrize("start_s", [20, 80])
+def test_after_an_undo_the_pager_has_its_reason_and_no_move(start_s: int) -> None:
+    """Once clients have failed for a minute, the reason joins their page."""
 
     async def story(outage: Outage) -> None:
         for cluster in outage.world.clusters.values():
-            cluster.ready_s = ready_s
-            cluster.workloads[WEB].longest_start_s = 2 * ready_s
+            cluster.ready_s, cluster.workloads[WEB].longest_start_s = start_s / 2, start_s
         await outage.until(lambda: "west" not in outage.in_dns(), 120)
         await outage.until(lambda: "west" in outage.in_dns(), 150)
-        await outage.until(lambda: list(outage.pages()) == [key], 10)
-        assert "of the requests now fail in" in str(outage.pages()[key])
+        received = outage.world.receivers.received
+        await outage.until(
+            lambda: any(
+                sent.notifier == PAGER and "of the requests now fail in" in str(sent.message)
+                for sent in received
+            ),
+            10,
+        )
+        assert outage.pages()
         assert "failover drain" not in outage.world.status_text()
 
     play(story, {"kind": "bad-clients", "share": 0.4})

@@ -165,6 +165,14 @@ CASES = {
         fleet(DEAD_OUT, fails(1), ready=SHORT),
         "still-failing",
     ),
+    "a collapse costs pods their readiness": (
+        fleet(DEAD_OUT, fails(1), fails(1), ready=(4, 0, 1), placed=dict.fromkeys(NAMES, 6)),
+        "undo 100",
+    ),
+    "clusters that have lost nodes fail either way": (
+        fleet(DEAD_OUT, fails(0.7), fails(0.7), ready=(4, 2, 2), placed=dict.fromkeys(NAMES, 2)),
+        "still-failing",
+    ),
     "errors with all replicas": (fleet(DEAD_OUT, fails(0.8), fails(0.8)), "still-failing"),
     "collapse after an evacuation": (fleet(evacuated(DEAD_OUT), fails(1), fails(1), ready=SHORT), "undo 100"),
     "collapse long after the shift": (

@@ -149,6 +149,8 @@ class FailingPlaces:
         moved, suspects = {name for _, name in context.history.away}, {}
         for name, places in self._values.items():
             clusters = {suspension.cluster for suspension in suspended[name] if has_relapsed(suspension)}
+            if len(suspended[name]) + (name in moved) > 1:  # one of them may return to the other's clients
+                clusters |= {suspension.cluster for suspension in suspended[name]}
             if suspended[name] or name in moved or policy.application(name).load.requests_per_replica:
                 clusters |= {
                     cluster for cluster, value in places.items() if value.has_clients and value.measured_share

@@ -14,7 +14,7 @@ from failover.model.replicas import ReplicaMode
 from failover.model.service import ServiceState
 from failover.model.values import replace
 from failover.planner.clients.load_sources import WorkloadFacts, replica_loads
-from failover.planner.clients.service import Need, follows_names
+from failover.planner.clients.service import Need, follows_names, placed_replicas
 from failover.planner.databases.beside import restrict_to_region
 from failover.planner.fleet_view import published_values
 from failover.planner.records.clients import Clients, clients_of
@@ -105,6 +105,7 @@ def _needs(context: Context, application: Application, clients: Clients) -> dict
             autoscaled=any(state.autoscaler for state in facts[workload.ref].states.values()),
             load=loads[workload.ref],
             usual=context.demand.usual.replicas.get((name, workload.ref), {}),
+            placed=placed_replicas(facts[workload.ref].states),
         )
         for workload in application.workloads
     }

@@ -49,7 +49,8 @@ class AddressReadiness:
             ordered = {one.cluster for one in orders}
             if any(one.reason is not AddressReason.OUTLIER for one in orders):
                 within_s = DEAD_WAIT_S
-            for cluster in sorted(ordered if orders[0].percent else set(application.clusters) - ordered):
+            # A return is compared with what the other clusters carry, so those are read too.
+            for cluster in sorted(set(application.clusters) - (set() if orders[0].percent else ordered)):
                 for ref in application.workloads_at(cluster) if self._can_read(cluster) else ():
                     wanted[cluster, ref.namespace].append(ref)
         readings = await asyncio.gather(

@@ -14,7 +14,7 @@ from failover.model.service import ServiceHealth
 from failover.planner.clients.load_sources import WorkloadFacts, replica_loads
 from failover.planner.clients.outlook import Outlook
 from failover.planner.clients.replica_load import ASSUMED_LOAD, ReplicaLoad
-from failover.planner.clients.service import Need, follows_names
+from failover.planner.clients.service import Need, follows_names, placed_replicas
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.clients import Clients, clients_of
 
@@ -74,6 +74,7 @@ def need_of(
         autoscaled=any(state.autoscaler is not None for state in states.values()),
         load=fleet.once(_loads, application).get(workload.ref, ASSUMED_LOAD),
         usual=fleet.snapshot.usual.get((application.name, workload.ref), {}),
+        placed=placed_replicas(states),
     )
 
 

@@ -23,6 +23,8 @@ ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
 
 ROUNDING = Fraction(11, 10)
 """Shares of clients and of replicas differ this much because replicas come whole."""
+DURING_OVERLOAD = replace(AFTER_OVERLOAD, utilisation=1 / ROUNDING)
+"""Overloaded replicas are taken to recover at about their usual load."""
 
 
 @value_type
@@ -94,11 +96,11 @@ class Outlook:
 
         A measured overload outweighs every other source of the load. Its errors are not the cluster's own: they end with it.
         """
-        overloaded = self.overloaded()
+        ready = self.ready if ready is None else ready
+        if not (overloaded := self.overloaded()):
+            return self._estimate(shares, ready, self.errors, None)
         errors = {cluster: share for cluster, share in self.errors.items() if cluster not in overloaded}
-        return self._estimate(
-            shares, self.ready if ready is None else ready, errors, AFTER_OVERLOAD if overloaded else None
-        )
+        return self._estimate(shares, self._with_crashed(ready, overloaded), errors, DURING_OVERLOAD)
 
     def without(self, leaving: Collection[ClusterName]) -> Shares:
         """The shares once these clusters have left DNS."""
@@ -129,16 +131,26 @@ class Outlook:
         ]
         if not suspects:
             return frozenset()
+        ready = self._with_crashed(self.ready, suspects)
         # At a utilisation of 1, a load is the multiple of the usual one.
         multiples = {
             cluster: predicted.load
-            for cluster, predicted in self._estimate(shares, self.ready, {}, AFTER_OVERLOAD).clusters.items()
+            for cluster, predicted in self._estimate(shares, ready, {}, AFTER_OVERLOAD).clusters.items()
             if predicted.load is not None and predicted.load != inf
         }
         untroubled = [multiple for cluster, multiple in multiples.items() if not self.errors.get(cluster)]
         is_certain = len(self.clients.divisions(shares, usual)) == 1
         borne = max(untroubled, default=0) if is_certain else 0
         return frozenset(cluster for cluster in suspects if multiples.get(cluster, 0) > max(ROUNDING, borne))
+
+    def _with_crashed(self, ready: ReplicaCounts, clusters: Collection[ClusterName]) -> ReplicaCounts:
+        """An overload may cost pods their readiness. Those of the baseline that still have a node return when it ends."""
+        counts = dict(ready)
+        for cluster, ref in ready:
+            if cluster in clusters and (need := self.needs.get(ref)):
+                crashed = min(need.resting.get(cluster, 0), need.placed.get(cluster, 0))
+                counts[cluster, ref] = max(ready[cluster, ref], crashed)
+        return counts
 
     def supplies(self, shares: Shares, ready: ReplicaCounts) -> list[Supply]:
         """The workloads that limit what a cluster carries. They are the first of these groups that the application has:

@@ -13,7 +13,7 @@ from fractions import Fraction
 from math import ceil
 
 from failover.model.ids import ClusterName
-from failover.model.inventory import WorkloadState
+from failover.model.inventory import WaitCause, WorkloadState
 from failover.model.policy import Application, Workload
 from failover.model.ratios import product, quotient, sum_of
 from failover.model.values import replace, value_type
@@ -42,6 +42,8 @@ class Need:
     load: ReplicaLoad = ASSUMED_LOAD
     usual: Mapping[ClusterName, int] = field(default_factory=dict)
     """The replicas that carried each cluster's clients when the fleet was last in order."""
+    placed: Mapping[ClusterName, int] = field(default_factory=dict)
+    """The replicas that have a node, ready or not."""
 
 
 @value_type
@@ -200,6 +202,14 @@ def _as_at_baseline(
     if share := shares.get(cluster):
         return quotient(product(needed, need.resting[cluster]), product(share, demand))
     return needed
+
+
+def placed_replicas(states: Mapping[ClusterName, WorkloadState]) -> dict[ClusterName, int]:
+    unplaced = (WaitCause.NO_NODE, WaitCause.QUOTA)
+    return {
+        cluster: state.wanted - sum(row.replicas for row in state.waiting or () if row.cause in unplaced)
+        for cluster, state in states.items()
+    }
 
 
 def follows_names(application: Application, workload: Workload, states: Collection[WorkloadState]) -> bool:

@@ -51,6 +51,7 @@ def overloaded_shares(fleet: FleetView, application: Application) -> dict[Cluste
     * 2/3 of that if it fails under the clients of a neighbour: the replicas that serve both shares at their usual load.
     * 150 / 25 * 5/4 / 12 = 5/8 in a surge of 150 requests a second, if a replica carries 25. The 5/4 is a margin.
     * twice its usual 1/3 if it failed again after its address had returned, and passes without clients.
+    * 1/2 if it has recovered, and cannot return because it would inherit clients of a cluster that stays out.
     """
     outlook, snapshot = outlook_of(fleet, application), fleet.snapshot
     overloaded, needed = outlook.overloaded(), {}
@@ -64,6 +65,16 @@ def overloaded_shares(fleet: FleetView, application: Application) -> dict[Cluste
             shares.append(surge * GUESS_ERROR)
         if has_relapsed(snapshot.suspensions.get(place)) and place not in snapshot.services:
             shares.append(RELAPSE_FACTOR * outlook.usual_shares.get(cluster, Fraction()))
+        if cluster in fleet.suspended(application) and place not in snapshot.services:
+            returned = outlook.cautious.with_shares(outlook.with_returned({cluster: 100})).clusters.get(
+                cluster
+            )
+            if (
+                returned
+                and returned.overloaded
+                and returned.clients > ROUNDING * outlook.usual_shares[cluster]
+            ):
+                shares.append(returned.clients)
         if any(shares) and fleet.kind(cluster) is not VerdictKind.DOWN:
             needed[cluster] = max(shares)
     return needed

@@ -136,9 +136,15 @@ def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Suspe
         caused = [other for other in caused if other.cluster in overloaded]
     failing_now = sum(other.clients * other.failing for other in caused)
     avoided = place.usual_clients * place.failing
-    if not place.answers:
+    if caused and not place.answers:
+        outlook = situation.outlook
+        after = outlook.with_shares(outlook.with_returned({place.cluster: 100})).clusters
+        # A cluster that has lost replicas may fail under its own clients too.
+        avoided = place.usual_clients + sum(
+            float(after[other.cluster].clients * after[other.cluster].failing) for other in caused
+        )
         # Clients may get through an overload by trying again, but never at a dead address. So the overload must be clearly worse.
-        avoided = min(CLEARLY_TIMES * place.usual_clients, (1 + place.usual_clients) / 2)
+        avoided = min(CLEARLY_TIMES * avoided, (1 + avoided) / 2)
     if not caused or failing_now < avoided:
         return None
     names = ", ".join(other.cluster for other in caused)
