@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from failover.controller.state.services import Services
-from failover.execution.guards import admission, permits, suspension_rules
+from failover.execution.guards import admission, harm_rules, permits, suspension_rules
 from failover.execution.journal import suspended
 from failover.health import confirm
 from failover.lab.simulation.fleet import API, ZONE
@@ -101,7 +101,10 @@ def confirms_as_quickly() -> list[Patch]:
 
 
 def suspends_without_capacity() -> list[Patch]:
-    return _everywhere(suspension_rules.readiness_refusals, nothing)
+    return [
+        *_everywhere(suspension_rules.readiness_refusals, nothing),
+        *_everywhere(harm_rules.address_harm_refusal, nothing),
+    ]
 
 
 def suspends_what_serves() -> list[Patch]:
