@@ -138,13 +138,13 @@ def test_a_short_suspension_is_shown_everywhere_and_pages_nobody(capsys: pytest.
     play(story, {"kind": "pods", "until": 80})
 
 
-@pytest.mark.parametrize("start_s", [20, 56])
+@pytest.mark.parametrize("start_s", [10, 30])
 def test_after_an_undo_the_pager_has_its_reason_and_no_move(start_s: int) -> None:
     """Once clients have failed for a minute, the reason joins their page."""
 
     async def story(outage: Outage) -> None:
         for cluster in outage.world.clusters.values():
-            cluster.ready_s, cluster.workloads[WEB].longest_start_s = start_s / 2, start_s
+            cluster.ready_s, cluster.workloads[WEB].longest_start_s = start_s, start_s
         await outage.until(lambda: "west" not in outage.in_dns(), 120)
         await outage.until(lambda: "west" in outage.in_dns(), 150)
         received = outage.world.receivers.received
