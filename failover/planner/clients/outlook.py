@@ -144,10 +144,10 @@ class Outlook:
         return frozenset(cluster for cluster in suspects if multiples.get(cluster, 0) > max(ROUNDING, borne))
 
     def _with_crashed(self, ready: ReplicaCounts, clusters: Collection[ClusterName]) -> ReplicaCounts:
-        """An overload may cost pods their readiness. Those of the baseline that still have a node return when it ends."""
+        """A collapse costs pods their readiness. Those of the baseline that still have a node return when it ends."""
         counts = dict(ready)
         for cluster, ref in ready:
-            if cluster in clusters and (need := self.needs.get(ref)):
+            if cluster in clusters and (need := self.needs.get(ref)) and need.load.collapses is not False:
                 crashed = min(need.resting.get(cluster, 0), need.placed.get(cluster, 0))
                 counts[cluster, ref] = max(ready[cluster, ref], crashed)
         return counts
