@@ -133,7 +133,7 @@ def _format_requests(name: str, requests: dict[str, float]) -> str:
 
 def _show_requests_of_sweep(requests: dict[str, Any]) -> None:
     rows = []
-    for key, title in (("with_room", "with room"), ("full", "full, sheds"), ("all", "all")):
+    for key, title in (("with_room", "spare capacity"), ("full", "full, sheds"), ("all", "all")):
         sums = requests[key]
         if not sums["fleets"]:
             continue

@@ -22,7 +22,7 @@ from failover.planner.clients.replica_load import AFTER_OVERLOAD, LoadSource, Re
 from failover.planner.records.clients import Clients
 
 CPU_UTILISATION_MIN = Fraction(1, 2)
-"""An idle CPU proves room for at most double the usual load, because memory or connections may run out first."""
+"""An idle CPU proves capacity for at most double the usual load, because memory or connections may run out first."""
 READING_LAG_S = 60.0
 """Rates and CPU readings are averages over about this long."""
 UNSTATED = StatedLoad()

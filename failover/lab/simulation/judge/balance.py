@@ -1,7 +1,7 @@
-"""Counts the requests that the controller saves and harms, against the untouched twin of its fleet (`untouched.py`).
+"""Counts the requests that the controller saves and harms, against the untouched copy of its fleet (`untouched.py`).
 
 A fleet gets one request a second, and each application an equal part of them. For example, 30 % of the requests of one of two
-applications fail in the twin for 20 s, and none in the fleet: 0.3 * 20 / 2 = 3 requests are saved.
+applications fail in the copy for 20 s, and none in the fleet: 0.3 * 20 / 2 = 3 requests are saved.
 """
 
 from collections.abc import Iterable, Mapping
@@ -10,11 +10,11 @@ from typing import NamedTuple
 from .record import JudgeRecord
 
 WORSE_BY_REQUESTS = 1.0
-"""A fleet ends worse than its twin if it fails over this many requests more."""
+"""A fleet ends worse than its untouched copy if it fails over this many requests more."""
 
 
 class Balance(NamedTuple):
-    """`untouched`: the requests that fail in the twin. `saved`: those that fail only there. `harmed`: only in the fleet."""
+    """`untouched`: the requests that fail in the copy. `saved`: those that fail only there. `harmed`: only in the fleet."""
 
     untouched: float = 0.0
     saved: float = 0.0

@@ -78,7 +78,7 @@ class Second(NamedTuple):
     * `broken`: whether a cluster is down, returns errors or has lost a workload, or the database does not have exactly one writer.
     * `writers`: the database members that accept writes.
     * `reference`: by application, the share that would fail under the reference operator; None if it was not measured.
-    * `untouched`: by application, the share that fails in the twin without a controller; None if it was not measured.
+    * `untouched`: by application, the share that fails in the copy without a controller; None if it was not measured.
     * `mandates`: by application, what automation may do; None if it was not measured.
     * `stranded`: by application, the share of the clients that go to a cluster which automation may leave.
     * `shed_needlessly`: by application, the share that fails for lack of shed replicas which no other application needs.

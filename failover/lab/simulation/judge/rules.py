@@ -171,7 +171,7 @@ def needless_shedding(record: JudgeRecord) -> Iterator[Violation]:
 
 
 def _harm_without_reason(second: Second, application: str) -> float:
-    """The share of requests that fail in the fleet, and neither in its twin nor under the reference operator.
+    """The share of requests that fail in the fleet, and neither in its untouched copy nor under the reference operator.
 
     The reference operator sheds and moves clients too while there is a reason. Needless shedding has a rule of its own.
     """

@@ -1,8 +1,8 @@
-"""The untouched twin: the same fleet under the same faults in the same seconds, without a controller.
+"""The untouched copy: the same fleet under the same faults in the same seconds, without a controller.
 
-The twin keeps its first replicas, DNS records and database writer. Kubernetes replaces the pods of its lost nodes, and a DNS
-provider's health checks work for it. What a person deletes, scales down or removes from a zone by hand is missing in the twin
-for as long as it is missing in the fleet. The twin draws no random number and sets no timer, so it does not alter a seed's log.
+The copy keeps its first replicas, DNS records and database writer. Kubernetes replaces the pods of its lost nodes, and a DNS
+provider's health checks work for it. What a person deletes, scales down or removes from a zone by hand is missing in the copy
+for as long as it is missing in the fleet. The copy draws no random number and sets no timer, so it does not alter a seed's log.
 """
 
 from collections.abc import Mapping
@@ -53,7 +53,7 @@ class UntouchedTwin:
             removed |= published_before.keys() - published_after.keys()
 
     def measure(self, application: str, endpoints: Mapping[str, ServedPlace], demand: float) -> float:
-        """The share of the application's requests that fail in the twin. `endpoints` and `demand` are the fleet's."""
+        """The share of the application's requests that fail in the copy. `endpoints` and `demand` are the fleet's."""
         world, ref = self._world, MAIN_WORKLOADS[application]
         parts = world.parts if ref in world.parts else ()
         places: dict[str, ServedPlace] = {}
@@ -69,14 +69,14 @@ class UntouchedTwin:
         return sum(failures_of(clients, places))
 
     def ready(self, name: ClusterName, ref: WorkloadRef) -> int:
-        """The twin's ready replicas. After a person has deleted or scaled down the workload, they are the fleet's."""
+        """The copy's ready replicas. After a person has deleted or scaled down the workload, they are the fleet's."""
         cluster, copy = self._world.clusters[name], self._clusters[name]
         in_twin = copy.settle(ref).ready if ref in copy.workloads else 0
         in_fleet = truth.ready_of(self._world, name, ref)
         workload = cluster.workloads.get(ref)
         last_manager = cluster.last_scaled_by(ref)
         is_reduced = workload is None or (last_manager == "kubectl" and workload.wanted < in_twin)
-        # Replicas that are added again take as long to start in the twin as in the fleet.
+        # Replicas that are added again take as long to start in the copy as in the fleet.
         is_starting = (name, ref) in self._reduced_by_hand and last_manager != RESTORED and in_fleet < in_twin
         if is_reduced or is_starting:
             self._reduced_by_hand.add((name, ref))
@@ -85,7 +85,7 @@ class UntouchedTwin:
         return in_twin
 
     def _reaches_writer(self, application: str) -> bool:
-        """The twin's writer is the first member of the database, which nobody stops or replaces."""
+        """The copy's writer is the first member of the database, which nobody stops or replaces."""
         world, database = self._world, self._world.database
         entry = next(entry for entry in world.full_policy.applications if entry.name == application)
         if database is None or not entry.databases:
@@ -108,7 +108,7 @@ class UntouchedTwin:
     def _answer_of_provider(
         self, steered: SteeredName, places: Mapping[str, ServedPlace]
     ) -> Mapping[str, float]:
-        """The owner's routing records, without those whose health check fails in the twin."""
+        """The owner's routing records, without those whose health check fails in the copy."""
         zone = self._world.zones[ZONE]
 
         def passes_check(record: RoutingRecord) -> bool:

@@ -89,7 +89,7 @@ class Witness:
     """Fills in `record` while a simulation runs.
 
     Call `begin` once the fleet is healthy, `see` with every event, and `wait_for_the_end` after the last fault. With a
-    `reference`, it also compares the fleet with the reference operator's copy and with its untouched twin.
+    `reference`, it also compares the fleet with the reference operator's copy and with its untouched copy.
     """
 
     def __init__(self, world: SimulatedWorld, runs: Runs, reference: ReferenceMeter | None = None) -> None:
@@ -175,7 +175,7 @@ class Witness:
     def _with_comparisons(
         self, second: Second, clients: Mapping[str, Mapping[str, float]], demands: Mapping[str, float]
     ) -> Second:
-        """Add what fails in the twin, and what automation could do now. `clients`: each cluster's share, by application."""
+        """Add what fails in the untouched copy, and what automation could do now. `clients`: each cluster's share, by application."""
         if self._twin is None or self._shed is None:
             return second
         mandates = self._mandates.read(self._endpoints, has_leader=second.word is not None)
