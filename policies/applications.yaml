@@ -8,7 +8,7 @@ metadata:
   name: shop
 spec:
   mode: auto
-  floor: 100               # percent of the needed replicas that must be ready elsewhere before traffic moves
+  floor: 100               # percent of the needed replicas that must be ready elsewhere before a planned move
   onShortage: shed         # if capacity is short, scale down higher tier numbers (or partial: move what fits; hold: move nothing)
   tier: 1                  # priority: lower numbers are placed first
   survives: region         # objective: survive the loss of any region; `failover survivability` checks this

@@ -281,18 +281,19 @@ class ApplicationSpec(Document):
         ge=0,
         le=100,
         description="Percent of the needed replicas that must be ready in other clusters before a planned change "
-        "moves traffic. In an outage, traffic moves earlier: as soon as the percentage of missing "
-        "replicas is lower than the percentage of failing clients.",
+        "moves traffic. In an outage, it caps the wait for replicas: traffic moves earlier if fewer carry "
+        "the clients (see `load`), except with `onShortage: hold`.",
     )
     on_shortage: Literal["partial", "hold", "shed"] | None = Field(
         None,
-        description="Required. What to do if the other clusters lack capacity: `partial` moves what fits, `hold` moves nothing, `shed` scales down lower-priority applications (see `tier`).",
+        description="Required. What to do if the other clusters lack capacity: `partial` moves what fits, `hold` moves nothing unless the `floor` fits, `shed` scales down lower-priority applications (see `tier`) as far as this one's clients need.",
     )
     traffic: Literal["after-capacity", "first", "adaptive"] = Field(
         "after-capacity",
         description="When an evacuation changes DNS: `after-capacity` waits until enough replicas "
         "are ready elsewhere, and `first` changes DNS at once. `adaptive` evacuates like `after-capacity`; in mode `auto` "
-        "it also suspends a failing cluster's address, and restores it when the cluster has recovered.",
+        "it also suspends a failing cluster's address, restores it when the cluster has recovered, and scales up a "
+        "cluster that fails under its load.",
     )
     moves_on_after: Duration = Field(
         90.0,
