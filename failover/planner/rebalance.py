@@ -17,10 +17,11 @@ from failover.model.steps import Step
 from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
 from failover.planner.clients.delisted import delisted_clusters, takeover_replicas
-from failover.planner.clients.load import client_load, least_replicas
 from failover.planner.clients.minimums import raise_to_minimums, within_maximums
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import service
+from failover.planner.clients.usual_demand import usual_demand
+from failover.planner.clients.usual_load import least_replicas, usual_load
 from failover.planner.desired.overload import loads_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, replica_requests
@@ -227,18 +228,21 @@ def _least_for_clients(
     """
     application, clients = case.application, clients_in(fleet, case.application)
     running = {name: one.state.wanted for name, one in rows.items()}
-    now = service(clients, need_of(fleet, application, case.workload), running, floor=application.floor)
+    need = replace(need_of(fleet, application, case.workload), load=usual_load(application))
+    now = service(clients, need, running, floor=application.floor)
     if not now.needed:
         return {}, {}
     shares = clients.baseline_shares({name: one.after for name, one in rows.items()})
     for name in delisted_clusters(fleet, application, case.workload) & now.shares.keys() & rows.keys():
         shares[name] = now.shares[name]
-    load = client_load(fleet, application, case.workload)
-    least = {name: least_replicas(share * load) for name, share in shares.items()}
+    at_baseline = service(clients, need, need.resting, floor=application.floor)
+    usual = need.usual or {name: count for name, count in at_baseline.ready.items() if count}
+    demand = usual_demand(clients, need, at_baseline, usual)
+    least = {name: least_replicas(application, share * demand) for name, share in shares.items()}
     takeover = takeover_replicas(fleet, application, case.workload, shares)
     return within_maximums(case.workload, least), {
         name: count
-        if count < least_replicas(now.needed.get(name, Fraction()))
+        if count < least_replicas(application, now.needed.get(name, Fraction()))
         else min(count, max(least.get(name, 0), takeover.get(name, 0)))
         for name, count in running.items()
     }

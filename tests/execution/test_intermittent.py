@@ -1,6 +1,7 @@
 """Guards over a region that fails again and again: its clients leave on evidence of its own, if others can carry them."""
 
 from dataclasses import replace
+from fractions import Fraction
 from typing import Any
 
 import pytest
@@ -19,6 +20,7 @@ from failover.model.policy import OnShortage
 from failover.model.steps import ScaleStep
 from failover.model.verdict import Evidence, IntermittentFailure, Judgement
 from failover.planner.clients.ready_threshold import with_floor_for_partial_outage
+from failover.planner.clients.replica_load import ASSUMED_LOAD, LoadSource, ReplicaLoad
 from tests.execution.worlds import (
     ALL_WELL,
     NORTH,
@@ -104,12 +106,30 @@ def test_each_rule_keeps_its_clients_there(code: str, changes: dict[str, Any]) -
     assert code in refused(**changes)
 
 
+@pytest.mark.parametrize(
+    ("source", "collapses", "on_shortage", "floor"),
+    [
+        (LoadSource.ASSUMED, None, OnShortage.PARTIAL, 80),
+        (LoadSource.POLICY, False, OnShortage.PARTIAL, 24),
+        (LoadSource.POLICY, True, OnShortage.PARTIAL, 38),
+        (LoadSource.POLICY, False, OnShortage.HOLD, 80),
+    ],
+)
+def test_a_known_load_shortens_the_wait(
+    source: LoadSource, collapses: bool | None, on_shortage: OnShortage, floor: int
+) -> None:
+    shop = replace(policy().applications[0], on_shortage=on_shortage)
+    load = ReplicaLoad(utilisation=Fraction(3, 10), source=source, collapses=collapses)
+    assert with_floor_for_partial_outage(shop, [load], lost=5, demand=10, failing_percent=40).floor == floor
+
+
 def test_clients_stay_where_more_replicas_would_be_missing_than_requests_fail() -> None:
     """A dead region's clients would move in any case: `partial` says so."""
     plan = steering()
     (part,) = plan.applications
     rules = with_floor_for_partial_outage(
         replace(policy().applications[0], on_shortage=OnShortage.PARTIAL, floor=50),
+        [ASSUMED_LOAD],
         lost=part.lost,
         demand=part.demand,
         failing_percent=plan.failing_percent,

@@ -6,6 +6,7 @@ import pytest
 
 from failover.lab.virtual import run_virtual
 from failover.model.checks import Answer
+from failover.model.traffic import StatedLoad
 from tests.controller.test_intended_state import told
 from tests.paging.stories import PAGER, a_told_fleet
 from tests.paging.test_replicas import CART, CLUSTERS, SHOP, row
@@ -27,6 +28,31 @@ def test_a_lack_of_replicas_is_an_outage_only_once_the_checks_fail(counts: tuple
         assert "passes its checks, but lacks replicas" in fleet.receivers.received[-1].message.title
         fleet.paths.answers["shop", CLUSTERS[-1]] = Answer.SERVER_ERROR
         await fleet.until(lambda: told(fleet)[0] == "OUTAGE", seconds=30, step=2)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize(
+    ("utilisation", "unready", "pages"),
+    [(0.2, 3, False), (None, 3, True), (0.9, 1, False), (0.9, 3, True)],
+)
+def test_the_load_decides_whether_unready_replicas_page(
+    utilisation: float | None, unready: int, pages: bool
+) -> None:
+    async def story() -> None:
+        fleet = await a_told_fleet()
+        shop = replace(fleet.policy.applications[0], load=StatedLoad(utilisation=utilisation))
+        await fleet.controller.in_force.use_policy(
+            replace(fleet.policy, applications=(shop,), generation="fedcba9876543210")
+        )
+        await fleet.clock.sleep(30)
+        web = fleet.clusters[CLUSTERS[-1]].workloads[WEB]
+        web.ready -= unready
+        web.starting.append((fleet.clock.now().mono + 200, unready))
+        await fleet.clock.sleep(120)
+        assert row(fleet, "shop")["ready"] == 18 - unready
+        assert fleet.receivers.pages(PAGER.name) == (["clients-fail/shop"] if pages else [])
         await fleet.stop()
 
     run_virtual(story())

@@ -6,9 +6,12 @@ from fractions import Fraction
 import pytest
 
 from failover.model.ids import ClusterName
+from failover.model.inventory import ClusterInventory
 from failover.model.policy import PlacementRule
 from failover.model.snapshot import Snapshot
-from failover.planner.clients.load import proven_load
+from failover.model.traffic import StatedLoad
+from failover.planner.clients.replica_load import ASSUMED_LOAD
+from failover.planner.clients.usual_demand import proven_demand
 from failover.planner.desired.drift import find_drift
 from failover.planner.desired.overload import Load
 from tests.planner.fleet import EAST, NORTH, THREE, WEST
@@ -37,7 +40,12 @@ def test_the_replicas_that_clients_need(
     usual: tuple[int, int], weights: tuple[int, int], unlisted: tuple[ClusterName, ...], load: int
 ) -> None:
     served = {name: count for name, count in zip((EAST, WEST), usual, strict=True) if count}
-    assert proven_load(served, shares(*weights), unlisted) == load
+    assert proven_demand(served, shares(*weights), ASSUMED_LOAD, unlisted) == load
+
+
+def with_unready(inventory: ClusterInventory, unready: int) -> ClusterInventory:
+    states = tuple(replace(state, ready=state.ready - unready) for state in inventory.workloads)
+    return replace(inventory, workloads=states)
 
 
 def load_of(
@@ -46,12 +54,19 @@ def load_of(
     *,
     listed: tuple[ClusterName, ...] = THREE,
     age_s: float = 0.0,
+    utilisation: float | None = None,
+    unready: int = 0,
 ) -> Load:
-    """The load with these clusters `listed` for the DNS name, and inventories of this age."""
+    """The load with these clusters `listed` for the DNS name, and inventories of this age.
+
+    `unready`: the replicas in `west` that are still starting.
+    """
     (application,), snapshot = stage.policy.applications, stage.snapshot
     application = replace(application, dns=(replace(application.dns[0], clusters=listed),))
+    application = replace(application, load=StatedLoad(utilisation=utilisation))
     ref = application.workloads[0].ref
     inventories = tuple(replace(one, taken_mono=one.taken_mono - age_s) for one in snapshot.inventories)
+    inventories = tuple(with_unready(one, unready) if one.cluster == WEST else one for one in inventories)
     snapshot = replace(snapshot, usual={(application.name, ref): usual}, inventories=inventories)
     desired, _ = find_drift(snapshot, replace(stage.policy, applications=(application,)))[application.name]
     return desired.loads[ref]
@@ -78,6 +93,26 @@ def test_a_name_that_moves_to_a_cluster_of_the_same_size_overloads_nothing() -> 
     stage = shop()
     stage.published["shop"] = {WEST}
     assert not load_of(stage, {EAST: 4}, listed=(WEST,)).overloaded
+
+
+@pytest.mark.parametrize(
+    ("utilisation", "wanted", "unready", "expected"),
+    [
+        pytest.param(None, 2, 0, {WEST: (2, 4)}, id="half of the replicas, by the assumption"),
+        pytest.param(0.2, 2, 0, {}, id="half of the replicas carry 20 %"),
+        pytest.param(0.2, 4, 2, {}, id="also if the others crash"),
+        pytest.param(None, 3, 0, {}, id="three quarters, by the assumption"),
+        pytest.param(0.9, 3, 0, {WEST: (3, 4)}, id="three quarters do not carry 90 %"),
+        pytest.param(0.9, 4, 1, {}, id="a rollout at 90 %"),
+        pytest.param(0.9, 4, 2, {WEST: (2, 4)}, id="more than a rollout stops"),
+    ],
+)
+def test_the_stated_load_decides_whether_fewer_replicas_are_overloaded(
+    utilisation: float | None, wanted: int, unready: int, expected: dict[ClusterName, tuple[int, int]]
+) -> None:
+    stage = shop().set(WEST, wanted).set(EAST, 8 - wanted)
+    load = load_of(stage, dict.fromkeys(THREE, 4), utilisation=utilisation, unready=unready)
+    assert overloaded(load) == expected
 
 
 def test_a_small_new_cluster_does_not_prove_that_clients_are_fewer() -> None:

@@ -27,7 +27,8 @@ from failover.model.steps import ChangeRecordsStep
 from failover.model.suspensions import AddressReason
 from failover.model.verdict import VerdictKind
 from failover.model.zones import DNSName, Publish
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE, with_floor_for_partial_outage
+from failover.planner.clients.ready_threshold import with_floor_for_partial_outage
+from failover.planner.clients.usual_load import least_replicas
 from failover.planner.databases.writer_steps import leads_to_a_member
 from failover.planner.records.addresses import dead_values
 from failover.planner.records.suspended_values import rebased
@@ -140,8 +141,9 @@ def _capacity_refusals(
         return
     if needs_ready_replicas(plan):
         yield from unreached_cluster_refusal(application, plan, situation)
+    loads = [need.load for need in situation.readiness.needs.values()]
     rules = with_floor_for_partial_outage(
-        application, lost=part.lost, demand=part.demand, failing_percent=plan.failing_percent
+        application, loads, lost=part.lost, demand=part.demand, failing_percent=plan.failing_percent
     )
     without = (
         ", ".join(sorted({entry.name for entries in leaving for entry in entries}))
@@ -406,9 +408,9 @@ def _may_remove_address(
 
 
 def _stays_far_below_baseline(entry: ClusterEntry, application: Application, run: Run) -> bool:
-    """Whether the plan leaves a workload there with less than two thirds of its baseline replicas."""
+    """Whether the plan leaves a workload there with too few replicas for the clients of its baseline."""
     return any(
-        row.cluster == entry.name and row.own is not None and row.after < MIN_READY_SHARE * row.own
+        row.cluster == entry.name and row.own is not None and row.after < least_replicas(application, row.own)
         for part in run.plan.applications
         if part.application == application.name
         for row in part.placements

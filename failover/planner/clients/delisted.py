@@ -5,15 +5,14 @@ The baseline stays: those are replacement replicas, which are removed if `west` 
 """
 
 from collections.abc import Collection, Mapping
-from fractions import Fraction
 from math import ceil
 
 from failover.model.dns_names import canonical_value
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload
 from failover.planner.clients.floor import floor_replicas
-from failover.planner.clients.load import least_replicas
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.usual_load import least_replicas
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.clients import Clients
 
@@ -69,7 +68,7 @@ def _has_foreign_address(fleet: FleetView, clients: Clients) -> bool:
 def takeover_minimum(application: Application, replicas: int) -> int:
     """How many of a cluster's `takeover_replicas` must run before the clients move. A low `floor` permits no overload."""
     return max(
-        ceil(floor_replicas(demand=replicas, floor=application.floor)), least_replicas(Fraction(replicas))
+        ceil(floor_replicas(demand=replicas, floor=application.floor)), least_replicas(application, replicas)
     )
 
 
@@ -113,7 +112,7 @@ def exceeds_maximums(fleet: FleetView, application: Application) -> bool:
         wanted = takeover_replicas(fleet, application, workload, homes)
         if any(
             rule.max_replicas is not None
-            and rule.max_replicas < least_replicas(Fraction(wanted.get(rule.cluster, 0)))
+            and rule.max_replicas < least_replicas(application, wanted.get(rule.cluster, 0))
             for rule in workload.placement
         ):
             return True

@@ -12,7 +12,7 @@ from failover.model.policy import Application
 from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.steps import ObjectStep, ScaleStep
 from failover.model.values import replace
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
+from failover.planner.clients.usual_load import least_replicas
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import failing_clusters, failing_while_away, last_resorts
 from failover.planner.records.moved_clients import moved_clients
@@ -130,9 +130,10 @@ def _count_unmoved(fleet: FleetView, parts: Sequence[ApplicationSteps]) -> tuple
 def _missing_replicas(fleet: FleetView, part: ApplicationSteps) -> int:
     """The unplaced replicas. They justify a return to a drained, failing cluster only if the others would be overloaded."""
     plan = part.plan
-    if not failing_while_away(fleet, fleet.policy.application(plan.application)):
+    application = fleet.policy.application(plan.application)
+    if not failing_while_away(fleet, application):
         return part.without_room
-    overloaded = part.starved or plan.capacity_after < MIN_READY_SHARE * plan.demand
+    overloaded = part.starved or plan.capacity_after < least_replicas(application, plan.demand)
     return max(1, part.without_room) if overloaded else 0
 
 

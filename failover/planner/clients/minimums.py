@@ -5,8 +5,9 @@ from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload
-from failover.planner.clients.load import least_replicas, proven_load
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.usual_demand import proven_demand
+from failover.planner.clients.usual_load import least_replicas, usual_load
 from failover.planner.fleet_view import FleetView
 
 Counts = Mapping[ClusterName, int]
@@ -26,10 +27,13 @@ def usual_minimums(
     if need.autoscaled or need.each or not (need.follows_names and clients.known):
         return {}
     shares = clients.baseline_shares(baseline)
-    load = proven_load(usual, shares)
+    demand = proven_demand(usual, shares, usual_load(application))
     if workload.released is not None and workload.released.replicas is not None:
-        load = min(load, Fraction(workload.released.replicas))
-    found = {name: min(usual.get(name, 0), least_replicas(share * load)) for name, share in shares.items()}
+        demand = min(demand, Fraction(workload.released.replicas))
+    found = {
+        name: min(usual.get(name, 0), least_replicas(application, share * demand))
+        for name, share in shares.items()
+    }
     return within_maximums(workload, found)
 
 

@@ -84,6 +84,11 @@ class Service:
         return {name: max(division[name] for division in self.divisions) for name in shares}
 
     @property
+    def needed_at_peak(self) -> dict[ClusterName, Fraction]:
+        """Like `needed`, for the `peak_shares`."""
+        return {name: product(share, self.supply.demand) for name, share in self.peak_shares.items()}
+
+    @property
     def least(self) -> dict[ClusterName, int]:
         """The fewest replicas that carry the clients whom each cluster may get, with a margin if they collapse."""
         supply = (
@@ -113,8 +118,8 @@ class Service:
         With `before`, a cluster is listed only if it gets worse. A cluster that had no clients need not serve its new ones
         better than they were served before.
         """
-        short, needed = {}, self.needed
-        needed_before = before.needed if before is not None else {}
+        short, needed = {}, self.needed_at_peak
+        needed_before = before.needed_at_peak if before is not None else {}
         for name, least in self.least.items():
             if self.ready.get(name, 0) >= least:
                 continue

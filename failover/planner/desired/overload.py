@@ -1,23 +1,24 @@
 """Finds the clusters that get more clients than their ready replicas can carry, whatever the cause.
 
-It also finds the usual replicas, from which `clients/load.py` estimates the load. Suppose that two clusters get half of the
+It also finds the usual replicas, from which `clients/usual_demand.py` infers the demand. Suppose that two clusters get half of the
 clients each. With 10 and 2 replicas from the start, neither is overloaded. If they ran 6 and 6 before, the second one is.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from math import ceil
 
 from failover.model.ids import ClusterName
+from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, WorkloadRef
 from failover.model.ratios import product
 from failover.model.values import value_type
 from failover.model.verdict import SignalState
-from failover.planner.clients.estimate import Shares
-from failover.planner.clients.load import least_replicas, load_with
+from failover.planner.clients.estimate import Shares, Supply
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import Ready, service
+from failover.planner.clients.usual_demand import usual_demand
 from failover.planner.desired.names import has_current_inventory
-from failover.planner.desired.replica_drift import OverloadedCluster, baseline_reflects_load
+from failover.planner.desired.replica_drift import OverloadedCluster, baseline_reflects_load, may_be_rolling
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.target import Target, Targets
 
@@ -52,16 +53,10 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
     # Neither a new cluster nor a baseline that grows, as by a deploy during a loss, proves more clients.
     remembered = fleet.snapshot.usual.get((application.name, target.ref), {})
     usual = remembered or serving
-    load, baseline_shares = load_with(clients, need, found, usual), clients.baseline_shares(baseline)
+    demand, baseline_shares = usual_demand(clients, need, found, usual), clients.baseline_shares(baseline)
     counts = ready | dict(_unread_replicas(fleet, target, found.shares, baseline_shares))
-    needed = {name: product(share, load) for name, share in clients.observed.shares(baseline).items()}
-    # A cluster without any ready replica has a condition of its own.
-    overloaded = tuple(
-        OverloadedCluster(cluster=name, ready=counts[name], needed=ceil(count), stuck=name in target.stuck)
-        for name, count in sorted(needed.items())
-        if 0 < counts.get(name, 0) < least_replicas(count) and baseline_reflects_load(target)
-        if name not in ready or not _can_scale_itself(fleet, target, name)
-    )
+    supply = Supply(demand=demand, load=need.load, ready=counts)
+    overloaded = tuple(_overloaded(fleet, target, supply, clients.observed.shares(baseline), read=ready))
     if not remembered:
         return Load(overloaded=overloaded, usual=_first_usual(fleet, target, found.shares, serving))
     in_order = (
@@ -73,11 +68,32 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
     if not in_order or serving == usual:
         return Load(overloaded=overloaded, usual=usual)
     same_load = (
-        sum(serving.values()) == sum(usual.values()) and load_with(clients, need, found, serving) == load
+        sum(serving.values()) == sum(usual.values()) and usual_demand(clients, need, found, serving) == demand
     )
     if same_load or need.autoscaled or _scaled_everywhere(usual, serving):
         return Load(overloaded=(), usual=serving)
     return Load(overloaded=(), usual=usual, unproven=serving)
+
+
+def _overloaded(
+    fleet: FleetView, target: Target, supply: Supply, shares: Shares, *, read: Collection[ClusterName]
+) -> Iterator[OverloadedCluster]:
+    """The clusters that the estimate finds overloaded. `read`: those whose replicas were counted, and not guessed."""
+    for name, share in sorted(shares.items()) if baseline_reflects_load(target) else ():
+        ready, least = supply.ready.get(name, 0), ceil(supply.replicas_to_carry(name, share))
+        # A cluster without any ready replica has a condition of its own.
+        if not 0 < ready < least:
+            continue
+        needed, state = product(share, supply.demand), fleet.state(name, target.ref)
+        if (
+            name in read
+            and state is not None
+            and (_can_scale_itself(state) or may_be_rolling(target, name, state, least=least, needed=needed))
+        ):
+            continue
+        yield OverloadedCluster(
+            cluster=name, ready=ready, needed=max(least, ceil(needed)), stuck=name in target.stuck
+        )
 
 
 def _first_usual(fleet: FleetView, target: Target, shares: Shares, serving: Ready) -> Ready:
@@ -148,13 +164,8 @@ def _ready_replicas(
             yield name, state.ready
 
 
-def _can_scale_itself(fleet: FleetView, target: Target, cluster: ClusterName) -> bool:
+def _can_scale_itself(state: WorkloadState) -> bool:
     """Whether the cluster's autoscaler is below its maximum and has all its replicas ready. It measures the real load, so those
     replicas are enough.
     """
-    state = fleet.state(cluster, target.ref)
-    return (
-        state is not None
-        and state.autoscaler is not None
-        and state.wanted <= state.ready < state.autoscaler.max_replicas
-    )
+    return state.autoscaler is not None and state.wanted <= state.ready < state.autoscaler.max_replicas

@@ -6,17 +6,18 @@ and an undersized one has too small a baseline.
 """
 
 from collections.abc import Iterable, Iterator
+from fractions import Fraction
 from math import ceil
 
 from failover.model.ids import ClusterName
+from failover.model.inventory import WorkloadState
 from failover.model.policy import Application
-from failover.model.ratios import product
 from failover.model.text import counted, join_abbreviated
 from failover.model.values import value_type
 from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
+from failover.planner.clients.usual_load import least_replicas
 from failover.planner.desired.difference import DriftItem
 from failover.planner.desired.names import Duties, TrafficDuty
 from failover.planner.fleet_view import FleetView
@@ -28,6 +29,8 @@ from failover.planner.target.whole_groups import partially_running_now
 from failover.planner.together.partially_running import describe_partial_clusters
 
 NOT_STARTED = "workload-not-started"
+READY_DURING_ROLLOUT = Fraction(2, 3)
+"""A rollout or a node upgrade stops a quarter of the replicas by default, or one of three."""
 
 
 @value_type
@@ -45,6 +48,17 @@ def baseline_reflects_load(target: Target) -> bool:
     there are.
     """
     return any(count > 1 for count in target.replicas.resting.values())
+
+
+def may_be_rolling(
+    target: Target, cluster: ClusterName, state: WorkloadState, *, least: int, needed: Fraction
+) -> bool:
+    """Whether the cluster asks for the `least` replicas, and lacks no more of the `needed` ones than in a rollout.
+
+    Busy replicas are overloaded in every rollout, by the estimate. Only the checks can tell whether that harms clients.
+    """
+    can_start = state.wanted - target.stuck.get(cluster, 0)
+    return can_start >= least and state.ready >= READY_DURING_ROLLOUT * needed
 
 
 def starved_clusters(
@@ -69,7 +83,10 @@ def starved_clusters(
         need = need_of(fleet, application, target.workload, resting=target.replicas.resting)
         found = service(clients_in(fleet, application), need, ready, floor=application.floor)
         usual = fleet.snapshot.usual.get((application.name, target.ref), {})
-        for name in sorted(found.starved().keys() & states.keys()):
+        for name, least in sorted(found.starved().items()):
+            needed = found.needed_at_peak[name]
+            if name not in states or may_be_rolling(target, name, states[name], least=least, needed=needed):
+                continue
             # Clients have never needed the part of a new baseline that finds no capacity. `loads_of` notices if they become more.
             as_usual = name in usual and ready[name] >= usual[name]
             if ready[name] and not baseline_reflects_load(target):
@@ -82,7 +99,7 @@ def starved_clusters(
                 yield OverloadedCluster(
                     cluster=name,
                     ready=ready[name],
-                    needed=ceil(found.needed[name]),
+                    needed=max(least, ceil(found.needed[name])),
                     stuck=name in target.stuck,
                 )
 
@@ -90,7 +107,7 @@ def starved_clusters(
 def undersized_clusters(
     fleet: FleetView, application: Application, targets: Targets
 ) -> Iterator[OverloadedCluster]:
-    """Yield the clusters whose baseline is below two thirds of the replicas that their share of the clients needs.
+    """Yield the clusters whose baseline cannot carry their share of the clients.
 
     A shortfall from rounding is ignored unless another cluster has a replica to spare.
     """
@@ -103,7 +120,7 @@ def undersized_clusters(
         needs = service(clients, need, baseline, floor=application.floor).needed
         spare = any(baseline.get(name, 0) > ceil(needed) for name, needed in needs.items())
         for name, needed in needs.items():
-            least = ceil(product(MIN_READY_SHARE, needed))
+            least = least_replicas(application, needed)
             if 0 < baseline.get(name, 0) < (least if spare else min(least, int(needed))):
                 yield OverloadedCluster(cluster=name, ready=baseline[name], needed=ceil(needed), stuck=False)
 

@@ -6,12 +6,13 @@ cluster.
 """
 
 from collections.abc import Iterator
+from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.plan import Placement
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
+from failover.planner.clients.usual_load import least_replicas
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.changes import changes_of
 from failover.planner.target.target import Target, Targets, failback_clusters, may_change
@@ -105,7 +106,7 @@ def _warn_lowered_baseline(
     """Warns if a cluster returns with far fewer replicas than served its clients, as after `kubectl scale` for a smoke test."""
     row = target.replicas.at(home)
     usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(home, 0)
-    if max(row.resting, target.goal[home]) >= MIN_READY_SHARE * usual:
+    if max(row.resting, target.goal[home]) >= least_replicas(application, usual):
         return
     outcome = "traffic may overload that cluster" if target.goal[home] else "that cluster gets no traffic"
     yield (
@@ -124,7 +125,9 @@ def refuse_lowered_baseline(fleet: FleetView, application: Application, targets:
             goal, state = target.goal.get(home, 0), fleet.state(home, target.ref)
             if not goal or state is None or state.autoscaler:
                 continue
-            too_few = goal * sum(usual.values()) < MIN_READY_SHARE * usual[home] * sum(target.goal.values())
+            # If all clusters were scaled down alike, there are fewer clients.
+            in_proportion = Fraction(usual[home] * sum(target.goal.values()), sum(usual.values()) or 1)
+            too_few = goal < least_replicas(application, in_proportion)
             if too_few and any(_warn_lowered_baseline(fleet, application, target, home)):
                 refusal = Refusal(
                     code="capacity-floor",

@@ -119,6 +119,7 @@ def _with_floor_for_moves(
     """Returns the application with the capacity floor that applies to these moves if only some requests fail."""
     return with_floor_for_partial_outage(
         application,
+        [need_of(fleet, application, move.workload).load for move in moving if not move.single],
         lost=sum(move.loss.replicas for move in moving),
         demand=sum(move.loss.demand for move in moving),
         failing_percent=fleet.request.failing_percent,

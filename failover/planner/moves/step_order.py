@@ -19,7 +19,8 @@ from failover.model.steps import Phase, ScaleStep, Step
 from failover.model.values import replace, value_type
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.needs import need_of
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE, patience_s, ready_before_clients_move
+from failover.planner.clients.ready_threshold import patience_s, ready_before_clients_move
+from failover.planner.clients.usual_load import least_replicas
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest
 from failover.planner.placement.result import Move
@@ -122,7 +123,11 @@ class StepOrder:
         rows = [(name, move.workload.ref, ready) for move in self.moves for name, ready in move.credited]
         reason = "the remaining clusters serve the application with their existing replicas"
         return (
-            (self.build.wait_ready("many-floor", rows, enough=_min_ready_count(rows), reason=reason),)
+            (
+                self.build.wait_ready(
+                    "many-floor", rows, enough=_min_ready_count(self.application, rows), reason=reason
+                ),
+            )
             if rows
             else ()
         )
@@ -296,7 +301,7 @@ class StepOrder:
         wait = self.build.wait_ready(
             "published",
             unready,
-            enough=_min_ready_count(unready),
+            enough=_min_ready_count(self.application, unready),
             needs=needs,
             reason="a cluster gets clients once its replicas are ready",
         )
@@ -409,9 +414,9 @@ def running_sources(fleet: FleetView, move: Move) -> list[ClusterName]:
     )
 
 
-def _min_ready_count(rows: Sequence[ReadyTarget]) -> int:
+def _min_ready_count(application: Application, rows: Sequence[ReadyTarget]) -> int:
     """Returns how many of these replicas must be ready for the clusters to serve their clients."""
-    return ceil(MIN_READY_SHARE * sum(row[2] for row in rows))
+    return least_replicas(application, sum(row[2] for row in rows))
 
 
 def split_by_readiness(

@@ -8,7 +8,6 @@ cluster. `open_to` lists the clusters whose count may change now.
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from math import ceil
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState
@@ -19,8 +18,8 @@ from failover.model.text import join_abbreviated
 from failover.model.values import replace
 from failover.planner.clients.delisted import takeover_replicas
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
 from failover.planner.clients.service import service
+from failover.planner.clients.usual_load import least_replicas
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
 from failover.planner.moves.volumes import clusters_with_its_data
@@ -430,7 +429,7 @@ def _minimums_for_traffic(
         return {}
     need = need_of(fleet, application, item.workload, item.written)
     found = service(clients_in(fleet, application), need, item.after, floor=application.floor)
-    return {name: ceil(MIN_READY_SHARE * needed) for name, needed in found.needed.items()}
+    return {name: least_replicas(application, needed) for name, needed in found.needed.items()}
 
 
 def _without_idle_surplus(

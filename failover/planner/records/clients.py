@@ -22,7 +22,8 @@ from failover.model.records import RecordChange, RecordSet, RecordType
 from failover.model.values import replace
 from failover.model.zones import DNSName, Publish
 from failover.planner.clients.estimate import divisions_by_location
-from failover.planner.clients.replica_load import ASSUMED_UTILISATION
+from failover.planner.clients.replica_load import ASSUMED_LOAD, ReplicaLoad
+from failover.planner.clients.usual_load import usual_load
 
 Shares = dict[ClusterName, Fraction]
 ClusterWeights = dict[ClusterName, Exact]
@@ -48,6 +49,8 @@ class Clients:
     """The values that the provider's health checks keep out of the answers. They count only in `observed`."""
     as_observed: bool = False
     standbys: frozenset[ClusterName] = frozenset()
+    load: ReplicaLoad = ASSUMED_LOAD
+    """The usual load. It decides whether a standby is large enough for a share of the clients."""
     _shares: dict[object, Shares] = field(default_factory=dict, init=False, compare=False, repr=False)
     """Results by their arguments. A plan asks for the same shares several times for each workload."""
 
@@ -199,7 +202,7 @@ class Clients:
         if held.steered or not (standbys := self.standbys.intersection(weights).difference(beside)):
             return weights
         # An unpublished standby that is too small for its share is a reserve: its replicas have no clients.
-        least = ASSUMED_UTILISATION * sum(baseline.get(one, 0) for one in weights) / sum(weights.values())
+        least = self.load.utilisation * sum(baseline.get(one, 0) for one in weights) / sum(weights.values())
         idle = standbys - self._answered_weights(name, held).keys()
         return {
             one: weight
@@ -255,6 +258,7 @@ def clients_of(
         known=bool(keys) and leading == set(keys.values()),
         withheld=own,
         standbys=standbys_of(application),
+        load=usual_load(application),
     )
 
 

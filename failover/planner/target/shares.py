@@ -87,7 +87,8 @@ def scale_to_client_share(
         able = candidates(fleet, application, target.workload, capacity.refusals, {}) if starved else {}
         shares = {name: int(found.needed[name]) for name in failback_clusters(fleet) & found.needed.keys()}
         for name, least in starved.items():
-            shares[name] = max(least, min(int(found.needed[name]), ceil(least * 3 / 2)))
+            at_usual_load = ceil(least / found.supply.load.utilisation)
+            shares[name] = max(least, min(int(found.needed[name]), at_usual_load))
         for name, wanted in sorted(shares.items()):
             state = fleet.state(name, target.ref)
             if (

@@ -19,7 +19,7 @@ from failover.planner.clients.delisted import delisted_clusters, exceeds_maximum
 from failover.planner.clients.floor import floor_replicas
 from failover.planner.clients.minimums import raise_to_minimums, usual_minimums
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.ready_threshold import MIN_READY_SHARE
+from failover.planner.clients.usual_load import least_replicas
 from failover.planner.desired.names import has_current_inventory
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.client_shares import replicas_for_peaks
@@ -296,9 +296,12 @@ def remove_replacements(
         least = (
             0
             if "capacity-floor" in fleet.request.overrides
-            else max(floor_replicas(demand=rows.total, floor=application.floor), MIN_READY_SHARE * rows.total)
+            else max(
+                ceil(floor_replicas(demand=rows.total, floor=application.floor)),
+                least_replicas(application, rows.total),
+            )
         )
-        spare = min(serving, rows.total) - max(1, ceil(least))
+        spare = min(serving, rows.total) - max(1, least)
         _remove_replicas(
             target,
             [name for name in raised if name in making_capacity],
