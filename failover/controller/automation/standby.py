@@ -14,8 +14,9 @@ from failover.execution.guards.standby_rules import worse_than_standby
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
-from failover.model.policy import Application
+from failover.model.policy import Application, OnShortage
 from failover.model.service import ServiceReader
+from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.needs import outlook_of
 from failover.planner.fleet_view import published_values
 from failover.planner.records.clients import clients_of
@@ -56,13 +57,24 @@ def standby_moves(context: Context, places: FailingPlaces, known: Collection[Out
 
 
 def _standby_carries(context: Context, application: Application, active: ClusterName) -> bool:
-    """Whether some other cluster has the ready replicas for all clients. The move must not rely on more: it may be for good."""
+    """Whether some other cluster will carry all clients once its pods have started. No less will do, since the move is for good.
+
+    With `onShortage: hold`, its `floor` must be ready now.
+    """
     outlook = outlook_of(fleet_as_sent(context), application)
-    estimates = (outlook.with_shares({name: Fraction(1)}) for name in application.clusters if name != active)
-    return any(
-        predicted.failing < 1 and not any(own.overloaded for own in predicted.clusters.values())
-        for predicted in estimates
-    )
+    floor = application.floor if application.on_shortage is OnShortage.HOLD else 0
+    for standby in set(application.clusters) - {active}:
+        needs = {ref: need for ref, need in outlook.needs.items() if standby in need.placed}
+        placed = {(standby, ref): need.placed[standby] for ref, need in needs.items()}
+        predicted = outlook.with_shares({standby: Fraction(1)}, placed).clusters[standby]
+        has_floor = all(
+            keeps_floor(ready=outlook.ready.get((standby, ref), 0), demand=need.demand, floor=floor)
+            for ref, need in needs.items()
+            if not need.each
+        )
+        if has_floor and predicted.failing < 1 and not predicted.overloaded:
+            return True
+    return False
 
 
 def has_one_active_cluster(context: Context, application: Application) -> bool:

@@ -19,6 +19,8 @@ from failover.planner.suspensions.situation import (
 
 FADING_S = 60.0
 """The errors of an overload stay in the measurements for this long after its clients have left."""
+RECOVERY_S = 30.0
+"""About how long collapsed replicas need once their overload has ended."""
 QUICK_START_S = 10.0
 """The clients of a dead address do not wait for pods that start within this time."""
 
@@ -147,4 +149,9 @@ def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], 
             if after.load is not None and after.overloaded:
                 bearable = (1 - before) / (after.load - before) if before < 1 < after.load < inf else 0
                 wait_s = max(wait_s, (start_s or REPLICA_WAIT_S) - float(bearable) * situation.ttl_s)
-    return min(REPLICA_WAIT_S, wait_s)
+    wait_s = min(REPLICA_WAIT_S, wait_s)
+    # A collapse costs the other clients until an undo has reached them and the replicas have recovered. With a short TTL and
+    # slow pods, that is less than the wait costs for certain.
+    failing = failing_share([place for place in situation.places if place.clients])
+    is_worth_trying = failing * wait_s > (1 - failing) * (situation.ttl_s + RECOVERY_S)
+    return 0.0 if is_worth_trying and not situation.application.load.collapses else wait_s
