@@ -5,6 +5,7 @@ are checked later, in `execution`. The planner leaves an application out only if
 safely.
 """
 
+from failover.planner.clients.shown_loads import planned_loads
 from failover.planner.desired.difference import DriftItem
 from failover.planner.desired.drift import DesiredState, find_drift
 from failover.planner.explain import blast_radius
@@ -23,6 +24,7 @@ __all__ = [
     "end_prescaling",
     "find_drift",
     "plan",
+    "planned_loads",
     "survivability",
     "widen",
 ]

@@ -279,6 +279,26 @@ class StarvedRow(TypedDict):
     stuck: bool
 
 
+class LoadRow(TypedDict):
+    """A cluster's load, in percent of what its ready replicas carry. None if they are unknown, or if none is ready.
+
+    `source`: `overload`, `requests`, `policy`, `autoscaler` or `assumed`. `at_worst`: if it gets all absent clusters' clients.
+    """
+
+    percent: int | None
+    overloaded: bool
+    source: str | None
+    at_worst: bool
+
+
+class PresentLoadRows(TypedDict):
+    """The loads of the clusters with clients: `now`, `without` each failing cluster, and with the return of each absent one."""
+
+    now: dict[str, LoadRow]
+    without: dict[str, dict[str, LoadRow]]
+    with_return: dict[str, dict[str, LoadRow]]
+
+
 class DesiredRow(TypedDict):
     """Describes an application's desired state. `own` has each cluster's baseline replicas, and `target` the count it should have
     now.
@@ -298,6 +318,7 @@ class DesiredRow(TypedDict):
     other_release: NotRequired[str]
     unclear: NotRequired[list[str]]
     reverted: NotRequired[int]
+    loads: NotRequired[PresentLoadRows | None]
     names: list[DesiredName]
 
 

@@ -7,6 +7,7 @@ from failover.cli import clock, exit_codes, render
 from failover.cli.exit_codes import Stop
 from failover.cli.views.ages import age, with_age
 from failover.cli.views.journal_text import overriding, workload
+from failover.cli.views.loads import ASSUMED_HINT, present_load_lines
 from failover.cli.views.status_entries import cause_entries
 from failover.cli.views.status_tables import cordons_of, replicas, stale_warning, verdict_word
 from failover.execution.guards.rules import unexplained_overrides
@@ -324,13 +325,18 @@ def _show_application(status: Status, item: ApplicationRow) -> None:
         f"  mode {item['mode']}, floor {item['floor']} % of needed replicas, on capacity shortage: {item['on_shortage']}"
     )
     desired = off_target(status, item)
+    loads = intended.get("loads") if (intended := item.get("intended")) and is_current(status) else None
     for cluster in item["clusters"]:
         _show_in_cluster(status, cluster, desired.get(cluster["cluster"]))
         render.paragraph(_service_text(status, cluster, item.get("service_reason", "")), indent="    ")
         if failure := cluster.get("failure"):
             render.paragraph(failure_text(failure), indent="    ")
+        for sentence in present_load_lines(loads, cluster["cluster"]) if loads else ():
+            render.paragraph(sentence, indent="    ")
         _show_hold_down(item["name"], cluster, indent="    ")
         _show_suspension(item["name"], cluster, indent="    ")
+    if loads and any(row["source"] == "assumed" for row in loads["now"].values()):
+        render.paragraph(ASSUMED_HINT, indent="  ")
     if "placement" in item:  # a controller of an earlier version says nothing of it
         _show_placement(item["placement"])
     for record in item["records"]:

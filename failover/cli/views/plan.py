@@ -12,6 +12,7 @@ from failover.cli.advice import with_target
 from failover.cli.refusals import REFUSED, also_overridden_lines, refusal_text
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import plan_title, record_change, step_subject, workload
+from failover.cli.views.loads import planned_load_lines
 from failover.cli.views.objects import object_changes
 from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.reasons import SHELL_PROMPT
@@ -42,6 +43,9 @@ def show_plan(
     for part in plan["applications"]:
         if part["left_out"] not in answer["refusals"]:  # those follow below
             _show_application(part, plan["steps"], wide=wide)
+        if loads := answer.get("loads", {}).get(part["application"]):
+            for sentence in planned_load_lines(loads):
+                render.paragraph(sentence, indent="  ")
     if plan["steps"] and wide:
         render.line("\nsteps, in dependency order:")
         render.table(

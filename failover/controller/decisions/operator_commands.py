@@ -93,7 +93,7 @@ from failover.model.plan_request import PlanRequest
 from failover.model.reasons import Refusal
 from failover.model.text import one_line
 from failover.model.verdict import Judgement
-from failover.planner import blast_radius, check_assumptions
+from failover.planner import blast_radius, check_assumptions, planned_loads
 from failover.planner import plan as make_plan
 from failover.planner.remaining import remaining_changes
 
@@ -440,6 +440,7 @@ class Commands:
     def _plan_response(self, plan: Plan, refusals: tuple[Refusal, ...], request: api.Said) -> api.Data:
         observed = self._context.observed
         rest = remaining_changes(plan, observed.inventories, observed.zones)
+        loads = planned_loads(self._context.snapshot(), self._context.policy, plan)
         return {
             **expected_outcome(plan, refusals, request),
             **({"remaining": json.loads(rest.to_json())} if rest != plan else {}),
@@ -450,6 +451,7 @@ class Commands:
             "refusals": to_plain(refusals),
             "blast_radius": list(blast_radius(replace(plan, steps=rest.steps), self._context.policy)),
             "notes": notes_on_overrides(plan),
+            "loads": {name: to_plain(rows) for name, rows in loads.items()},
         }
 
     def _needs_saving(self, plan: Plan) -> bool:

@@ -21,6 +21,7 @@ from failover.model.snapshot import Snapshot
 from failover.model.text import join_abbreviated
 from failover.model.zones import DNSName
 from failover.planner.clients.delisted import delisted_clusters
+from failover.planner.clients.shown_loads import PresentLoads, present_loads
 from failover.planner.desired.difference import DriftItem
 from failover.planner.desired.dns_drift import dns_name_drift, former_name_drift
 from failover.planner.desired.missing_workloads import missing_sentence, missing_workloads
@@ -86,6 +87,7 @@ class DesiredState:
     starved: tuple[OverloadedCluster, ...]
     lopsided: tuple[OverloadedCluster, ...]
     loads: Mapping[WorkloadRef, Load]
+    present_loads: PresentLoads | None
     rebalancing_helps: bool
     """A rebalancing would give more replicas to a cluster that has too few for its clients."""
     unclear: tuple[str, ...]
@@ -205,6 +207,7 @@ def _desired_state(
         target=target,
         starved=(*starved, *overloaded.values()),
         loads=loads,
+        present_loads=present_loads(fleet, application),
         rebalancing_helps=bool(overloaded)
         and all(
             one.at_rest
