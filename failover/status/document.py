@@ -319,6 +319,8 @@ class DesiredRow(TypedDict):
     unclear: NotRequired[list[str]]
     reverted: NotRequired[int]
     loads: NotRequired[PresentLoadRows | None]
+    helpful_returns: NotRequired[list[str]]
+    """The clusters whose failback would make fewer requests fail, and move no writer."""
     names: list[DesiredName]
 
 

@@ -17,7 +17,7 @@ from failover.status.outages import (
     drain_may_hurt,
     move_command,
 )
-from failover.status.shortage_remedies import shortage_remedy
+from failover.status.shortage_remedies import failback_remedy, shortage_remedy
 from failover.status.suspension_rows import (
     SuspensionState,
 )
@@ -68,6 +68,9 @@ def failing_client_conditions(status: Status) -> Iterator[Condition]:
         commands = _move_commands(status, application)
         if remedy := shortage_remedy(status, application):
             commands.append(remedy.command)
+        elif remedy := failback_remedy(status, application):
+            causes += f"{remedy.advice} `{remedy.command}`."
+            commands.insert(0, remedy.command)
         yield Condition.of(
             "clients-fail",
             name,

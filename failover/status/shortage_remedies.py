@@ -1,4 +1,4 @@
-"""Chooses the command that helps an application whose clusters have too few replicas for their clients."""
+"""Chooses the command that helps an application whose clusters have too few replicas for their clients, or fail."""
 
 from typing import NamedTuple
 
@@ -39,6 +39,31 @@ def shortage_remedy(status: Status, application: ApplicationRow) -> ShortageReme
     return None
 
 
+def failback_remedy(status: Status, application: ApplicationRow) -> ShortageRemedy | None:
+    """The failback to a recovered domain, for an application that fails elsewhere and that automation does not return.
+
+    A domain that was emptied while healthy, or is cordoned, may be under maintenance.
+    """
+    name, desired = application["name"], application.get("intended")
+    if not desired or application.get("adaptive") or application.get("fails_everywhere"):
+        return None
+    cordoned = {cluster["name"] for cluster in status["clusters"] if cluster["cordoned"]}
+    for move in status.get("moves", ()):
+        clusters = set(move["clusters"])
+        if (
+            name not in move["applications"]
+            or move["run_kind"] == "drain"
+            or not move.get("had_failed")
+            or clusters & cordoned
+        ):
+            continue
+        if clusters.intersection(desired.get("helpful_returns", ())) and (
+            found := _failback(status, move, name)
+        ):
+            return found
+    return None
+
+
 def shed_note(application: ApplicationRow) -> str:
     """Says for which applications this one was scaled down; "" if it was not."""
     if not (borrowers := application.get("shed_for")):
@@ -61,14 +86,14 @@ def _takes_capacity(status: Status, move: MoveRow, application: ApplicationRow) 
     )
 
 
-def _failback(status: Status, move: MoveRow) -> ShortageRemedy | None:
-    """The failback of a healthy domain. Failing clients are a reason not to wait for `stable`."""
+def _failback(status: Status, move: MoveRow, only: str = "") -> ShortageRemedy | None:
+    """The failback of a healthy domain, for all applications or `only` one. Failing clients are a reason not to wait for `stable`."""
     domain, now = move["domain"], seconds_of(status["at"])
     under_way = any(run["domain"] == domain and run["state"] in UNFINISHED_STATES for run in status["runs"])
     if under_way or failback_wait_reason(status, domain, now, may_ack=True, skips_stable=True)[0]:
         return None
     advice = f" A failback to {domain.replace('/', ' ')} brings capacity back"
-    command = f"failover failback {domain}"
+    command = f"failover failback {domain}" + (f" --application {only}" if only else "")
     if failback_wait_reason(status, domain, now, may_ack=True)[0]:
         return ShortageRemedy(
             f"{advice}, but its recovery is recent. If you trust it:", f"{command} {SKIPS_STABLE}"

@@ -198,6 +198,7 @@ def _desired_state_row(found: DesiredState) -> document.DesiredRow:
         other_release=found.other_release,
         unclear=list(found.unclear),
         reverted=found.reverted,
+        helpful_returns=list(found.helpful_returns),
         loads=to_plain(found.present_loads),
         names=names,
     )

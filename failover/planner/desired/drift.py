@@ -28,7 +28,7 @@ from failover.planner.desired.missing_workloads import missing_sentence, missing
 from failover.planner.desired.names import Duties, TrafficDuty, has_current_inventory
 from failover.planner.desired.no_replicas import is_stopped, no_replicas_drift
 from failover.planner.desired.overload import Load, loads_of
-from failover.planner.desired.remedies import rebalancing_helps, without_futile_sync
+from failover.planner.desired.remedies import helpful_returns, rebalancing_helps, without_futile_sync
 from failover.planner.desired.replica_drift import (
     NOT_STARTED,
     OverloadedCluster,
@@ -88,6 +88,7 @@ class DesiredState:
     lopsided: tuple[OverloadedCluster, ...]
     loads: Mapping[WorkloadRef, Load]
     present_loads: PresentLoads | None
+    helpful_returns: tuple[ClusterName, ...]
     rebalancing_helps: bool
     """A rebalancing would give more replicas to a cluster that has too few for its clients."""
     unclear: tuple[str, ...]
@@ -207,6 +208,7 @@ def _desired_state(
         target=target,
         starved=(*starved, *overloaded.values()),
         loads=loads,
+        helpful_returns=tuple(helpful_returns(fleet, application, running)),
         present_loads=present_loads(fleet, application),
         rebalancing_helps=bool(overloaded)
         and all(

@@ -1,6 +1,6 @@
 """Asks the planner whether a command would change anything, so that `status` offers none that does nothing."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, OnShortage
@@ -8,6 +8,7 @@ from failover.model.steps import ScaleStep
 from failover.model.text import join_abbreviated
 from failover.model.values import replace
 from failover.planner.clients.delisted import delisted_clusters
+from failover.planner.clients.needs import outlook_of
 from failover.planner.desired.difference import DriftItem
 from failover.planner.failback.shared_capacity import plan_failbacks
 from failover.planner.fleet_view import FleetView
@@ -15,10 +16,33 @@ from failover.planner.placement.plan_capacity import usable_capacity
 from failover.planner.rebalance import plan_rebalance
 from failover.planner.target.baseline import baseline_of
 from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.target.target import Targets
 from failover.planner.together.groups import published_in
 
 NEED_CAPACITY = frozenset({"too-few-replicas", "misplaced-replicas", "name-holds"})
 """Codes of drift that a `sync` cannot correct while capacity is lacking."""
+
+
+def helpful_returns(fleet: FleetView, application: Application, running: Targets) -> Iterator[ClusterName]:
+    """The clusters out of DNS whose failback would make fewer requests fail, by the estimate.
+
+    There are none if a failback may move a writer. That can lose data, so failing requests are no reason to suggest it.
+    """
+    writers = (target for target in running.values() if target.single)
+    has_moved = any(
+        row.current != row.resting for target in writers for row in target.replicas.clusters.values()
+    )
+    if has_moved or application.databases or application.beside:
+        return
+    if not any((application.name, cluster) in fleet.snapshot.services for cluster in application.clusters):
+        return
+    outlook = outlook_of(fleet, application)
+    for cluster in sorted(outlook.usual_shares.keys() - outlook.shares.keys()):
+        # A failback starts the baseline replicas first.
+        baseline = {(cluster, ref): need.resting.get(cluster, 0) for ref, need in outlook.needs.items()}
+        returned = outlook.with_shares(outlook.with_returned({cluster: 100}), {**outlook.ready, **baseline})
+        if returned.failing < outlook.now().failing:
+            yield cluster
 
 
 def without_futile_sync(
