@@ -54,7 +54,7 @@ def describe_suspension_time(policy: Policy) -> tuple[str, ...]:
     sentence = (
         f"adaptive traffic of {join_abbreviated(names)}: a dead region's address is suspended within about {usual_s:.0f} s "
         f"({leader_s:.0f} s if the leader dies with it), plus any wait for replicas elsewhere{confirm}. "
-        "Slow pods add up to 90 s, unless the other clusters already reach `floor` or an autoscaler shows spare CPU. "
+        "Slow pods add up to 90 s, unless the other clusters already reach `floor`, or `load` or an autoscaler shows spare capacity. "
         "The only address in DNS is never suspended: a move to a standby can take until the outage is confirmed"
     )
     return (sentence,)
