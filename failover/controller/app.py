@@ -42,7 +42,7 @@ from failover.controller.status.document import build_status
 from failover.controller.status.drift_rows import DriftRows
 from failover.controller.status.drills import drills_row
 from failover.controller.status.history_rows import HistoryRows
-from failover.controller.status.outlook import Outlook
+from failover.controller.status.outlook import LossOutlook
 from failover.controller.status.service import ServiceRows
 from failover.controller.status.traffic import add_metrics
 from failover.controller.status.unserved import Unserved
@@ -133,7 +133,7 @@ class Controller:
         self._new_workloads = NewWorkloadWatch(context)
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = MonitoringGapWatch(context), ObjectWatch(context)
-        self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), Outlook(context)
+        self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), LossOutlook(context)
         self._history_rows = HistoryRows()
         self._baselines, store = BaselineKeeper(context), context.ports.store
         self._upkeep = StoreUpkeep(context, self.peers, store) if isinstance(store, StoreOnDisk) else None

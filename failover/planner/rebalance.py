@@ -232,7 +232,7 @@ def _least_for_clients(
     now = service(clients, need, running, floor=application.floor)
     if not now.needed:
         return {}, {}
-    shares = clients.baseline_shares({name: one.after for name, one in rows.items()})
+    shares = dict(clients.baseline_shares({name: one.after for name, one in rows.items()}))
     for name in delisted_clusters(fleet, application, case.workload) & now.shares.keys() & rows.keys():
         shares[name] = now.shares[name]
     at_baseline = service(clients, need, need.resting, floor=application.floor)

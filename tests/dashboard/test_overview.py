@@ -4,7 +4,7 @@ import asyncio
 import re
 from dataclasses import replace
 
-from failover.controller.status.outlook import Outlook
+from failover.controller.status.outlook import LossOutlook
 from failover.dashboard.charts import LANES_MAX, traffic_chart
 from failover.lab.virtual import run_virtual
 from failover.model.traffic_history import MarkKind, SharePoint, TrafficHistory, TrafficMark
@@ -46,7 +46,7 @@ def test_old_inventories_read_unknown() -> None:
         for name in ("south-1", "west-1"):
             fleet.clusters[name].faults.slow_s = 40.0
         await fleet.clock.sleep(SLOW_PROBES.inventory_max_age_s + 10)
-        outlook = Outlook(fleet.controller.context)
+        outlook = LossOutlook(fleet.controller.context)
         computing = asyncio.create_task(outlook.run())
         await fleet.until(outlook.row, seconds=30)
         computing.cancel()

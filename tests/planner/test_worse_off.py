@@ -7,7 +7,6 @@ from typing import Any
 
 import pytest
 
-from failover.execution.guards.harm_rules import AFTER_RECOVERY
 from failover.model.ids import RegionName, VantageName
 from failover.model.members import BaselineWeight, Member, Routing
 from failover.model.observation import Outcome
@@ -17,7 +16,6 @@ from failover.model.records import RecordChange
 from failover.model.verdict import SignalState, VerdictKind, Vote, VoteView
 from failover.planner.clients.latest_probes import LatestProbes
 from failover.planner.clients.outlook import Outlook
-from failover.planner.clients.replica_load import ASSUMED_LOAD, ReplicaLoad
 from failover.planner.clients.served_shares import ServedShares
 from failover.planner.clients.service import Need
 from failover.planner.fleet_view import published_values
@@ -249,7 +247,6 @@ def is_refused(
     had: tuple[str, ...],
     gets: tuple[str, ...],
     ready: dict[str, int],
-    load: ReplicaLoad = ASSUMED_LOAD,
     **fields: Any,
 ) -> bool:
     """Whether a name may not change from the clusters `had` to `gets`. Its clients need 18 replicas."""
@@ -259,7 +256,7 @@ def is_refused(
         application=shop,
         outlook=Outlook(
             clients=clients_of(shop, {(ZONE, *before.key): before}, published_values(world.entries), THREE),
-            needs={ref(): Need(demand=18, resting=dict.fromkeys(THREE, 6), follows_names=True, load=load)},
+            needs={ref(): Need(demand=18, resting=dict.fromkeys(THREE, 6), follows_names=True)},
             ready=counts,
         ),
         probes=LatestProbes(judgement=world.snapshot.judgement, fleet=world.policy.fleet, now_mono=NOW.mono),
@@ -317,7 +314,7 @@ def test_a_cluster_that_answers_without_the_application_gains_no_served_clients(
 def test_clients_leave_a_recovered_cluster_only_for_all_their_replicas(count: int, refused: bool) -> None:
     ready = {EAST: 6, NORTH: count, WEST: count}
     assert not is_refused(fleet(), THREE, (NORTH, WEST), ready)
-    assert is_refused(fleet(), THREE, (NORTH, WEST), ready, load=AFTER_RECOVERY) is refused
+    assert is_refused(fleet(), THREE, (NORTH, WEST), ready, is_over=True) is refused
 
 
 @pytest.mark.parametrize(("passes", "waits"), [((1, 2), True), ((1, 9), False), ((3, 3), False)])

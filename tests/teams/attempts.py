@@ -13,7 +13,7 @@ HARMLESS: Data = {
 }
 OF_THE_PLATFORM: Data = {
     "mode": "observe", "floor": 10, "onShortage": "shed", "traffic": "first", "movesOnAfter": "1h", "connectionDrain": "1h",
-    "load": {"utilisation": 1, "collapses": True},
+    "load": {"utilisation": 2, "collapses": True},
     "placement": [{"cluster": "north-1"}], "workloads": [{"namespace": "alpha", "name": "web"}],
     "dns": [{"name": "alpha.example.test", "zone": "example", "ttl": "5s"}], "databases": [], "probe": {"kind": "http"},
     "check": False, "tier": 1, "survives": "region", "rto": "5m",

@@ -244,6 +244,10 @@ class WaitingSteps:
         refusal = (
             self._rollout_failure(run, step, since) if deploys else refuse_if_stuck(self._context, run, step)
         )
+        if refusal is not None and ready and step.patience_s:
+            return StepDone(
+                step=step.id, note=f"{ready} of {wanted} ready, and the rest cannot start; traffic moves"
+            )
         if refusal is not None:
             return StepFailed(step=step.id, refusal=refusal)
         return self._fail_if_overdue(run, step, f"{ready} of {wanted} replicas are ready")

@@ -13,7 +13,7 @@ PAUSE_FACTOR, PAUSE_FACTOR_AFTER_CHANGE = 100.0, 20.0
 """The computation can delay a plan, so it uses at most 1/100 of the time, or 1/20 while there is no result."""
 
 
-class Outlook:
+class LossOutlook:
     """Holds the latest outlook, which is valid until the health verdicts, runs, controllers or policy change."""
 
     def __init__(self, context: Context) -> None:

@@ -21,11 +21,7 @@ from failover.model.service import ServiceReader
 from failover.model.suspensions import AddressChange, Suspension
 from failover.model.values import replace
 from failover.planner.clients.outlook import Outlook
-from failover.planner.clients.replica_load import ReplicaLoad
 from failover.planner.clients.served_shares import ServedShares
-
-AFTER_RECOVERY = ReplicaLoad(utilisation=Fraction(9, 10))
-"""Once an outage is over, nothing justifies loading the other clusters' replicas more than usual, apart from rounding."""
 
 
 def may_harm(
@@ -58,7 +54,9 @@ def harm_refusal(
         return
     changes = [(change.zone, item) for item in change.changes]
     if orders := plan.addresses.get(application.name):
-        yield from address_harm_refusal(orders, changes, application, situation, plan.overrides)
+        for refusal in address_harm_refusal(orders, changes, application, situation, plan.overrides):
+            # Automation decides afresh each second, so its order need not wait here.
+            yield refuse("stale-plan", refusal.sentence) if run.actor == AUTOMATION else refusal
         return
     is_over = bool(plan.sources) and all(
         _has_recovered(name, application, run, situation) for name in plan.sources
@@ -73,14 +71,11 @@ def harm_refusal(
         },
     }
     errors = dict.fromkeys(plan.sources if plan.intermittent else (), Fraction(plan.failing_percent, 100))
-    refusal = ServedShares(
+    harm = ServedShares(
         application=application,
         outlook=Outlook(
             clients=reading.clients,
-            needs={
-                ref: replace(need, load=AFTER_RECOVERY) if is_over else need
-                for ref, need in reading.needs.items()
-            },
+            needs=reading.needs,
             ready=ready,
             errors=errors,
             own_faults=errors,
@@ -88,6 +83,7 @@ def harm_refusal(
         probes=situation.probes,
         ready_after=ready,
         after_loss=plan.run_kind.answers_loss,
+        is_over=is_over,
         can_wait=True,
         overrides=plan.overrides,
         failing_checks={
@@ -100,11 +96,12 @@ def harm_refusal(
         if reading.clients.withheld or reading.errors
         else {},
     ).refusal(changes)
-    if refusal is None:
+    if harm is None:
         return
-    stale = "capacity-floor" not in plan.overrides and _is_out_of_date(refusal, application, run, situation)
-    code = "stale-plan" if stale else refusal.code
-    yield refuse(code, refusal.sentence, *refusal.evidence, application=application.name)
+    stale = "capacity-floor" not in plan.overrides and _is_out_of_date(harm, application, run, situation)
+    yield refuse(
+        "stale-plan" if stale else harm.code, harm.sentence, *harm.evidence, application=application.name
+    )
 
 
 def address_harm_refusal(
@@ -126,11 +123,14 @@ def address_harm_refusal(
             if all(name != change.order.cluster for change in orders)
         }
     outlook = Outlook(clients=reading.clients, needs=reading.needs, ready=reading.last_ready)
+    outlook = outlook.measured(
+        health, situation.judgement, _suspensions_of(application, situation), situation.now
+    )
+    # No overload explains a failure where the API server has just fallen silent too.
+    unread = outlook.errors.keys() - {cluster for cluster, _ in reading.ready}
     refusal = ServedShares(
         application=application,
-        outlook=outlook.measured(
-            health, situation.judgement, _suspensions_of(application, situation), situation.now
-        ),
+        outlook=replace(outlook, own_faults=unread.union(outlook.own_faults)),
         probes=situation.probes,
         ready_after=reading.last_ready,
         after_loss=True,

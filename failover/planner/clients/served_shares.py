@@ -16,12 +16,15 @@ from failover.model.records import RecordChange
 from failover.model.values import replace, value_type
 from failover.planner.clients.latest_probes import LatestProbes
 from failover.planner.clients.outlook import Outlook, ReplicaCounts, describe_shortage
+from failover.planner.clients.replica_load import ReplicaLoad
 from failover.planner.records.clients import Clients
 
 CLEARLY_WORSE = Fraction(1, 100)
 """A change is refused if at least this additional share of clients would fail."""
 MORE_ERRORS = Fraction(3, 2)
 """Below this ratio, two clusters may have the same fault."""
+AFTER_RECOVERY = ReplicaLoad(utilisation=Fraction(9, 10))
+"""Once an outage is over, nothing justifies loading the other clusters' replicas more than usual, apart from rounding."""
 PROBE_OVERRIDES = frozenset({"dead-endpoint", "not-healthy"})
 """A person who overrides one of these rules says that a cluster serves although its probes fail."""
 
@@ -33,6 +36,7 @@ class ServedShares:
     * `outlook`: the present facts. `ready_after`: the ready replicas once DNS has changed.
     * `after_loss`: the change responds to an outage. Only then do workloads count of which it is unknown whom they serve: a
     planned move holds them to the `floor`.
+    * `is_over`: the outage that the change responds to has ended.
     * `must_help`: the change is refused unless fewer requests fail.
     * `can_wait`: the check is repeated in a moment, so one failed probe of a cluster that gains clients is enough to refuse.
     * `overrides`: the safety rules that a person has overridden.
@@ -46,6 +50,7 @@ class ServedShares:
     ready_after: ReplicaCounts
     after_loss: bool
     must_help: bool = False
+    is_over: bool = False
     can_wait: bool = False
     overrides: Collection[str] = ()
     failing_checks: Collection[ClusterName] = ()
@@ -139,6 +144,8 @@ class ServedShares:
         needs = {
             ref: need for ref, need in self.outlook.needs.items() if self.after_loss or need.follows_names
         }
+        if self.is_over and not lossy:
+            needs = {ref: replace(need, load=AFTER_RECOVERY) for ref, need in needs.items()}
         outlook = replace(self.outlook, clients=before, needs=needs, ready=self._counted(self.outlook.ready))
         had, gets = outlook.shares, after.shares(outlook.baseline)
         gaining = {name for name, share in gets.items() if share > had.get(name, 0)}

@@ -173,10 +173,12 @@ def _pool(need: Need, demand: int, ready: Ready) -> Supply:
 def proven_replicas(need: Need, baseline_shares: Shares) -> dict[ClusterName, Fraction]:
     """`Supply.proven`. If 2 replicas carry half of the clients in normal operation, 4 carry all, whatever the demand.
 
-    A baseline below the usual replicas has proved nothing yet: somebody may have scaled the cluster down too far.
+    A baseline below the usual replicas has proved nothing yet: somebody may have scaled the cluster down too far. An
+    autoscaler has measured that it may.
     """
+    usual = {} if need.autoscaled else need.usual
     return {
-        name: quotient(max(need.resting[name], need.usual.get(name, 0)), share)
+        name: quotient(max(need.resting[name], usual.get(name, 0)), share)
         for name, share in baseline_shares.items()
         if share
     }

@@ -9,9 +9,10 @@ from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.ratios import product, quotient, sum_of
+from failover.planner.clients.estimate import Shares
 from failover.planner.clients.replica_load import ReplicaLoad
 from failover.planner.clients.service import Need, Ready, Service
-from failover.planner.records.clients import Clients, Shares
+from failover.planner.records.clients import Clients
 
 
 def usual_demand(clients: Clients, need: Need, found: Service, usual: Ready) -> Fraction:

@@ -21,11 +21,10 @@ from failover.model.record_families import client_parts, has_uneven_families
 from failover.model.records import RecordChange, RecordSet, RecordType
 from failover.model.values import replace
 from failover.model.zones import DNSName, Publish
-from failover.planner.clients.estimate import divisions_by_location
+from failover.planner.clients.estimate import Shares, divisions_by_location
 from failover.planner.clients.replica_load import ASSUMED_LOAD, ReplicaLoad
 from failover.planner.clients.usual_load import usual_load
 
-Shares = dict[ClusterName, Fraction]
 ClusterWeights = dict[ClusterName, Exact]
 Values = PublishedValues
 
@@ -101,7 +100,7 @@ class Clients:
     def _observed_shares(self, baseline: Mapping[ClusterName, int]) -> Shares:
         """The shares add up to less than 1 if the provider sends more clients than usual to a record outside the fleet."""
         names = {name: held for name, held in self.names.items() if self._answered_weights(name, held)}
-        found: Shares = {}
+        found: dict[ClusterName, Fraction] = {}
         for name, held in names.items():
             served = held.as_served(self.withheld[name]) if name in self.withheld else held
             staying = min(Fraction(1), _share_in_fleet(served) / _share_in_fleet(held))

@@ -10,7 +10,8 @@ from fractions import Fraction
 from failover.model.dns_names import canonical_value
 from failover.model.ids import ClusterName
 from failover.model.records import RecordChange, RecordSet
-from failover.planner.records.clients import Shares, Values
+from failover.planner.clients.estimate import Shares
+from failover.planner.records.clients import Values
 
 
 @dataclass(frozen=True, slots=True)

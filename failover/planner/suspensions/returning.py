@@ -131,11 +131,13 @@ def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Suspe
         return None
     others = situation.others(place)
     caused = [other for other in others if situation.began_to_fail_after(other, absence)]
+    avoided = place.usual_clients * place.failing
     if absence.cause is AddressReason.DEAD or len(caused) < len(others):
+        # Without clients the place may pass, although it would fail again with them.
+        avoided = max(avoided, place.usual_clients * (absence.failing_share or 0.0))
         overloaded = situation.outlook.overloaded() if caused else ()
         caused = [other for other in caused if other.cluster in overloaded]
     failing_now = sum(other.clients * other.failing for other in caused)
-    avoided = place.usual_clients * place.failing
     if caused and not place.answers:
         outlook = situation.outlook
         after = outlook.with_shares(outlook.with_returned({place.cluster: 100})).clusters

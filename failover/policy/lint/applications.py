@@ -71,7 +71,7 @@ def _check_spec(item: Parsed) -> Iterator[Problem]:
             "application has no DNS name: add `dns`, or remove `rto`"
         )
         yield item.marked.problem(("spec", "rto"), sentence)
-    if spec.load is not None and spec.load.utilisation is not None and spec.load.utilisation < 1:
+    if spec.load is not None and spec.load.utilisation is not None and spec.load.utilisation <= 1:
         sentence = f"is a percentage: for {spec.load.utilisation:.0%}, write {100 * spec.load.utilisation:g}"
         yield item.marked.problem(("spec", "load", "utilisation"), sentence)
     if spec.load is not None and spec.load.requests_per_replica and spec.metrics is None:

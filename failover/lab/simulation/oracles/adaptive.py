@@ -12,10 +12,10 @@ from failover.lab.simulation.fleet import APEX, BOOKS, MAIN_WORKLOADS
 from failover.lab.simulation.liveness import is_hindered
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.database_steps import DatabaseStep
-from failover.model.ids import ClusterName
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import PersonSaid, StepDone
 from failover.model.plan import RunKind
-from failover.model.policy import Mode, TrafficOrder
+from failover.model.policy import Mode, OnShortage, TrafficOrder
 from failover.model.records import RecordSet
 from failover.model.steps import ChangeRecordsStep, Phase
 
@@ -345,25 +345,36 @@ class OnlyWhatFailsIsSuspended(AddressOracle):
             )
 
 
-class SuspensionsHaveCapacity(AddressOracle):
-    """People change the demand, so a cluster's present replicas count if they are fewer than at the start."""
+class SuspensionsSpareWhatCollapses(AddressOracle):
+    """Other replicas may be overloaded if fewer requests then fail; the judge's rule `harm` checks that (I56).
 
-    invariant, about = "I9", "an address is suspended only if two thirds of the demand is ready at the others"
+    People change the demand, so a cluster's present replicas count if they are fewer than at the start.
+    """
+
+    invariant = "I9"
+    about = "a suspension leaves ready replicas, the floor of `hold`, and enough for replicas that are stated to collapse"
 
     def changed(
         self, run: TrackedRun, application: str, before: set[ClusterName], after: set[ClusterName]
     ) -> None:
-        if run.suspends and before - after:
-            world, ref = self.world, MAIN_WORKLOADS[application]
-            edited = {cluster for name, cluster in world.ever_edited if name == application}
-            usual = world.clusters.keys() - world.standbys(application) - world.ever_left_out - edited
-            demand = sum(min(world.wanted(name, ref), world.initial_replicas(name, ref)) for name in usual)
-            ready = sum(self.lately_ready(name, application) for name in after)
-            self.must(
-                3 * ready >= 2 * demand,
-                world.mono,
-                f"run {run.id} suspends {sorted(before - after)} with only {ready} of {demand} replicas of {application} ready elsewhere",
-            )
+        if not (run.suspends and before - after):
+            return
+        world, ref = self.world, MAIN_WORKLOADS[application]
+        policy = world.full_policy.application(ApplicationName(application))
+        edited = {cluster for name, cluster in world.ever_edited if name == application}
+        usual = world.clusters.keys() - world.standbys(application) - world.ever_left_out - edited
+        demand = sum(min(world.wanted(name, ref), world.initial_replicas(name, ref)) for name in usual)
+        ready = sum(self.lately_ready(name, application) for name in after)
+        least = [1.0]
+        if policy.load.collapses:
+            least.append(demand * (policy.load.utilisation or 2 / 3))
+        if policy.on_shortage is OnShortage.HOLD:
+            least.append(demand * policy.floor / 100)
+        self.must(
+            ready >= max(least),
+            world.mono,
+            f"run {run.id} suspends {sorted(before - after)} with only {ready} of {demand} replicas of {application} ready elsewhere",
+        )
 
 
 ADAPTIVE = (
@@ -374,5 +385,5 @@ ADAPTIVE = (
     NamesChangeRarely,
     SuspensionsEnd,
     OnlyWhatFailsIsSuspended,
-    SuspensionsHaveCapacity,
+    SuspensionsSpareWhatCollapses,
 )

@@ -369,12 +369,19 @@ class AddBeforeRemove(Oracle):
             else:
                 known = self._recently_ready(cluster, ref)
             ready += min(known, count)
+        if step.patience_s and ready and any(self._cannot_start(cluster, ref) for cluster, ref, _ in step.targets):
+            return  # no patience would bring the rest, so `onShortage` decides now
         self.must(
             ready >= min(step.enough or wanted, wanted - silent),
             event.at,
             f"the wait step {step.id} is marked done with only {ready} of {wanted} "
             f"replicas ready; {step.enough or wanted} are needed",
         )
+
+    def _cannot_start(self, name: ClusterName, ref: WorkloadRef) -> bool:
+        cluster = self.world.clusters[name]
+        workload = cluster.workloads.get(ref)
+        return workload is not None and (cluster.faults.never_ready or workload.placed < workload.wanted)
 
     def _is_silent(self, name: ClusterName, at: float) -> bool:
         """True if the cluster's API server has not answered any controller within the evidence limit."""
