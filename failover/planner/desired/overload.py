@@ -58,7 +58,10 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
     supply = Supply(demand=demand, load=need.load, ready=counts)
     overloaded = tuple(_overloaded(fleet, target, supply, clients.observed.shares(baseline), read=ready))
     if not remembered:
-        return Load(overloaded=overloaded, usual=_first_usual(fleet, target, found.shares, serving))
+        return Load(
+            overloaded=overloaded,
+            usual=_first_usual(fleet, application, target, {**baseline_shares, **found.shares}, serving),
+        )
     in_order = (
         not overloaded
         and target.at_rest
@@ -96,7 +99,9 @@ def _overloaded(
         )
 
 
-def _first_usual(fleet: FleetView, target: Target, shares: Shares, serving: Ready) -> Ready:
+def _first_usual(
+    fleet: FleetView, application: Application, target: Target, shares: Shares, serving: Ready
+) -> Ready:
     """The first replicas to remember. There are none while a cluster with clients was never read, or its replicas still start."""
     baseline = target.replicas.resting
     placed = [rule.cluster for rule in target.workload.placement if rule.cluster in shares]
@@ -105,14 +110,18 @@ def _first_usual(fleet: FleetView, target: Target, shares: Shares, serving: Read
         for name in placed
     ):
         return {}
-    lost = (name for name in placed if not fleet.credited(name) or _is_emptied(fleet, target, name))
-    return {**{name: baseline[name] for name in lost if baseline[name]}, **serving}
-
-
-def _is_emptied(fleet: FleetView, target: Target, cluster: ClusterName) -> bool:
-    """Whether the cluster asks for no replica, for example because the workload was deleted. Its clients still count."""
-    state = fleet.state(cluster, target.ref)
-    return state is not None and not state.wanted
+    usual = dict(serving)
+    for name in placed:
+        # A cluster that is lost, out of DNS, or asks for fewer replicas, as after a deletion, still has its usual clients.
+        state = fleet.state(name, target.ref)
+        is_disturbed = (
+            not fleet.credited(name)
+            or name in fleet.suspended(application)
+            or (state and state.wanted < baseline[name])
+        )
+        if is_disturbed and baseline[name]:
+            usual[name] = baseline[name]
+    return usual
 
 
 def _scaled_everywhere(usual: Ready, serving: Ready) -> bool:

@@ -369,7 +369,11 @@ class AddBeforeRemove(Oracle):
             else:
                 known = self._recently_ready(cluster, ref)
             ready += min(known, count)
-        if step.patience_s and ready and any(self._cannot_start(cluster, ref) for cluster, ref, _ in step.targets):
+        if (
+            step.patience_s
+            and ready
+            and any(self._cannot_start(cluster, ref) for cluster, ref, _ in step.targets)
+        ):
             return  # no patience would bring the rest, so `onShortage` decides now
         self.must(
             ready >= min(step.enough or wanted, wanted - silent),
