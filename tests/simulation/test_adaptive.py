@@ -50,7 +50,7 @@ STORIES = {
         "{at: 20, fault: writer-crashes-with-its-clients}", 80, "south-a1 west-a1", shape="small-database", seed=APART
     ),
     "suspends-what-serves": Story(BROKEN, 45, TWO),
-    "suspends-without-capacity": Story("{at: 5, fault: region-killed, of: [north]}", 25, f"{ALL} north-b1 south-b1", shape="few-eyes-short"),
+    "suspends-without-capacity": Story("{at: 5, fault: region-killed, of: [north]}", 25, f"{ALL} north-b1 south-b1", "on-shortage: hold, floor: 100", shape="few-eyes-short"),
     "suspends-in-a-pause": Story("{at: 1, command: {verb: pause, reason: test}}, " + BROKEN, 25, ALL),
     "restores-in-a-freeze": Story(
         "{at: 5, fault: application-broken, of: [west-a1], lasts: 50}, "
