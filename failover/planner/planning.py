@@ -31,7 +31,7 @@ from failover.planner.failback.at_once import plan_return_at_once
 from failover.planner.failback.shared_capacity import plan_failbacks
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.client_shares import (
-    Requests,
+    RequestsByApplication,
     with_client_minimums,
     with_misplaced_replicas,
     with_replicas_for_peaks,
@@ -238,7 +238,9 @@ def _place_for_clients(
     A placement that sheds is repeated with limits, because only now is it known where the clients will go.
     """
 
-    def relocate(asked: Requests, placed: JointPlacement) -> dict[ApplicationName, ApplicationSteps]:
+    def relocate(
+        asked: RequestsByApplication, placed: JointPlacement
+    ) -> dict[ApplicationName, ApplicationSteps]:
         return {
             one.name: plan_relocation(fleet, one, asked[one.name], placed, targets) for one in applications
         }

@@ -81,6 +81,14 @@ def test_only_what_the_clients_need_is_shed(load: StatedLoad, expected: tuple[in
     assert not evacuation(stage).steps, "a later plan agrees"
 
 
+@pytest.mark.parametrize(("load", "shed"), [(UNSTATED, 0), (StatedLoad(utilisation=0.75), 1)])
+def test_an_unreadable_zone_limits_shedding_in_total(load: StatedLoad, shed: int) -> None:
+    stage = full_fleet(load)
+    stage.kinds[EAST] = VerdictKind.DOWN
+    steps = evacuation(stage, zones=()).scales
+    assert sum(step.before - step.after for step in steps if is_shed(step)) == shed
+
+
 def test_free_capacity_serves_the_whole_demand() -> None:
     stage = full_fleet(StatedLoad(utilisation=0.5), room=10)
     stage.lose(EAST)

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 
 from failover.status.document import LoadRow, PresentLoadRows
 
-Loads = Mapping[str, LoadRow]
+LoadRows = Mapping[str, LoadRow]
 
 SOURCES = {
     "overload": "assumed full, after an overload",
@@ -16,7 +16,7 @@ SOURCES = {
 ASSUMED_HINT = "the load is neither stated nor measured; set `load` in the Application (docs/guides/load.md)"
 
 
-def planned_load_lines(loads: Mapping[str, Loads]) -> Iterator[str]:
+def planned_load_lines(loads: Mapping[str, LoadRows]) -> Iterator[str]:
     """A line for each cluster, such as `south: load 40 % -> 80 % (stated in the policy)`."""
     before, after, settled = loads["before"], loads["after"], loads["settled"]
     for cluster in sorted({*before, *after}):

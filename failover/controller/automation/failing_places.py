@@ -43,7 +43,7 @@ ESTIMATE_EVERY_S = 2.0
 PlaceValues = Mapping[ClusterName, ServiceHealth]
 
 
-class Cause(Enum):
+class CallCause(Enum):
     CLUSTER_LOSS = auto()
     """A quorum sees the sources down, and their loss is not confirmed yet. The call is for all their applications."""
     FAILURE = auto()
@@ -59,7 +59,7 @@ class ReplicaCall:
 
     application: ApplicationName | None
     sources: tuple[ClusterName, ...]
-    cause: Cause = Cause.FAILURE
+    cause: CallCause = CallCause.FAILURE
     suspended: bool = False
     trial_since: float | None = None
     """Set if a standby only starts for comparison: when the failure began."""
@@ -106,7 +106,7 @@ class FailingPlaces:
             # Its other clusters fall within a probe interval, and must get no replicas.
             if now - since >= fleet.timing.interval_s or not any(map(_is_starting_to_fail, here)):
                 sources = tuple(sorted(verdict.subject.cluster for verdict in here if is_suspected(verdict)))
-                calls.append(ReplicaCall(application=None, sources=sources, cause=Cause.CLUSTER_LOSS))
+                calls.append(ReplicaCall(application=None, sources=sources, cause=CallCause.CLUSTER_LOSS))
         return calls
 
     def _scan(self) -> None:
@@ -135,7 +135,7 @@ class FailingPlaces:
         for name, adaptive in self._values.items():
             overloaded = tuple(sorted(self._overloaded.get(name, ())))
             self._overloaded_mono |= {(name, cluster): now for cluster in overloaded}
-            self._calls.append(ReplicaCall(application=name, sources=overloaded, cause=Cause.OVERLOAD))
+            self._calls.append(ReplicaCall(application=name, sources=overloaded, cause=CallCause.OVERLOAD))
             self._calls.append(
                 self._adaptive_call(context.policy.application(name), adaptive, suspended[name])
             )
@@ -169,7 +169,7 @@ class FailingPlaces:
         for application in (one for one in self._context.policy.applications if one.mode is Mode.AUTO):
             withheld = self._context.observed.withheld.lasting_clusters(application)
             if sources := tuple(sorted(one for one in withheld if probes.serves(one, application))):
-                yield ReplicaCall(application=application.name, sources=sources, cause=Cause.WITHHELD)
+                yield ReplicaCall(application=application.name, sources=sources, cause=CallCause.WITHHELD)
 
     def _suspects(self, probes: LatestProbes) -> set[ApplicationName]:
         context = self._context

@@ -11,7 +11,7 @@ from failover.controller.automation.jobs import AutomationJob, Proposal
 from failover.controller.state.context import Context
 from failover.execution.guards.admission import automation_blockers
 from failover.model.ids import StepId
-from failover.planner.failback.give_back import GiveBack, ShedReplicas, plan_give_back
+from failover.planner.failback.give_back import GiveBack, ShedByBorrower, plan_give_back
 from failover.planner.steps.builder import WAIT_MARGIN_S
 
 SCAN_S, CATCH_UP_S = 2.0, 2.0
@@ -19,7 +19,7 @@ REPEAT_PAUSES = (5.0, 300.0)
 """Between runs for the same shed replicas, in case they fail or something reverts them."""
 
 
-class GivingBack(AutomationJob[ShedReplicas]):
+class GivingBack(AutomationJob[ShedByBorrower]):
     """Opens a `sync` that scales the borrower down and the owner up."""
 
     def __init__(self, context: Context) -> None:
@@ -28,10 +28,10 @@ class GivingBack(AutomationJob[ShedReplicas]):
         self._unneeded_since: dict[StepId, float] = {}
         """Since when each removal has been part of every plan. A new leader begins the wait anew."""
 
-    def keys(self, shed: ShedReplicas) -> Iterable[Hashable]:
+    def keys(self, shed: ShedByBorrower) -> Iterable[Hashable]:
         return (frozenset(row for rows in shed.values() for row in rows),)
 
-    def due(self) -> ShedReplicas | None:
+    def due(self) -> ShedByBorrower | None:
         context, now = self.context, self.context.now().mono
         if now - self._scanned_at < SCAN_S:
             return None
@@ -44,7 +44,7 @@ class GivingBack(AutomationJob[ShedReplicas]):
         self._unneeded_since = {}
         return None
 
-    async def plan(self, shed: ShedReplicas) -> Proposal | None:
+    async def plan(self, shed: ShedByBorrower) -> Proposal | None:
         context = self.context
         await context.observed.catch_up(context.policy, context.changes.latest(), CATCH_UP_S)
         snapshot = context.snapshot()

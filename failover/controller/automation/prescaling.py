@@ -9,7 +9,7 @@ from dataclasses import replace
 from math import inf
 
 from failover.controller.automation.attempts import Attempts
-from failover.controller.automation.failing_places import Cause, FailingPlaces, ReplicaCall, is_suspected
+from failover.controller.automation.failing_places import CallCause, FailingPlaces, ReplicaCall, is_suspected
 from failover.controller.automation.jobs import AutomationJob, Proposal
 from failover.controller.automation.outages import domain_of
 from failover.controller.state.context import Context
@@ -131,15 +131,15 @@ class PreScalingJob(AutomationJob[Work]):
         request = PlanRequest(
             run_kind=RunKind.PREPARATION, domain=combined_domain(domains), sources=sources, applications=names
         )
-        if cause in (Cause.WITHHELD, Cause.OVERLOAD):
-            planner = plan_for_redirected if cause is Cause.WITHHELD else plan_for_overloaded
+        if cause in (CallCause.WITHHELD, CallCause.OVERLOAD):
+            planner = plan_for_redirected if cause is CallCause.WITHHELD else plan_for_overloaded
             plan = await context.ports.compute.run(planner, snapshot, policy, request)
             return Proposal(plan=plan, snapshot=snapshot, cited=plan.reasons)
         # If whole clusters fail, all their applications are placed, so that earlier tiers keep their claim on the capacity.
         if all(probes.answers(name) is False for name in sources):
             request = replace(request, applications=())
         plan = await context.ports.compute.run(make_plan, snapshot, policy, request)
-        if cause is Cause.CLUSTER_LOSS:
+        if cause is CallCause.CLUSTER_LOSS:
             replaced = {part.application for part in plan.applications} - self._places.overloaded_in(sources)
             return Proposal(
                 plan=select_applications(plan, frozenset(replaced), NOT_PRESCALED), snapshot=snapshot

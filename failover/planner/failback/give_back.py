@@ -32,7 +32,7 @@ from failover.planner.target.changes import changes_of, shrink_steps
 from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.target.target import Target, Targets, current_targets, may_change, may_grow
 
-ShedReplicas = Mapping[ApplicationName, Sequence[Shed]]
+ShedByBorrower = Mapping[ApplicationName, Sequence[Shed]]
 """By borrower."""
 
 
@@ -44,7 +44,7 @@ class GiveBack:
     ttl_s: Mapping[ApplicationName, int]
 
 
-def plan_give_back(snapshot: Snapshot, policy: Policy, shed: ShedReplicas) -> GiveBack:
+def plan_give_back(snapshot: Snapshot, policy: Policy, shed: ShedByBorrower) -> GiveBack:
     """Changes only applications in mode `auto` that no other run is changing. Free capacity is used first."""
     domain = Domain(kind=DomainKind.FLEET, name=policy.fleet.name)
     fleet = view_fleet(snapshot, policy, PlanRequest(run_kind=RunKind.SYNC, domain=domain, sources=()))
@@ -84,7 +84,7 @@ def plan_give_back(snapshot: Snapshot, policy: Policy, shed: ShedReplicas) -> Gi
 
 
 def _regain_free_capacity(
-    fleet: FleetView, owners: Sequence[Application], shed: ShedReplicas
+    fleet: FleetView, owners: Sequence[Application], shed: ShedByBorrower
 ) -> list[ApplicationSteps]:
     """Scales the owners back up where capacity has appeared, unless a borrower may still shed for it."""
     capacity, parts = FleetCapacity(fleet), []
@@ -103,7 +103,7 @@ def _regain_free_capacity(
     return parts
 
 
-def _claimed_clusters(fleet: FleetView, shed: ShedReplicas) -> set[ClusterName]:
+def _claimed_clusters(fleet: FleetView, shed: ShedByBorrower) -> set[ClusterName]:
     """The clusters in which a borrower whose outage lasts has fewer replicas than shedding could give it."""
     claimed = set()
     for borrower in fleet.policy.applications:
@@ -115,7 +115,7 @@ def _claimed_clusters(fleet: FleetView, shed: ShedReplicas) -> set[ClusterName]:
 
 
 def _return_unneeded(
-    fleet: FleetView, borrowers: Sequence[Application], owners: Sequence[Application], shed: ShedReplicas
+    fleet: FleetView, borrowers: Sequence[Application], owners: Sequence[Application], shed: ShedByBorrower
 ) -> list[ApplicationSteps]:
     """Removes a borrower's unneeded replacements where an owner waits, and scales the owner up after them.
 
@@ -135,7 +135,7 @@ def _return_unneeded(
 
 
 def _shed_in(
-    fleet: FleetView, owner: Application, target: Target, shed: ShedReplicas, capacity: FleetCapacity
+    fleet: FleetView, owner: Application, target: Target, shed: ShedByBorrower, capacity: FleetCapacity
 ) -> set[ClusterName]:
     """The clusters in which the workload still lacks shed replicas, and may grow."""
     clusters = {row.cluster for rows in shed.values() for row in rows if row.workload == target.ref}

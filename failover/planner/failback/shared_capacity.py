@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from failover.model.ids import ClusterName
 from failover.model.plan import Shed
-from failover.model.policy import Application, Mode
+from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.resources import minus, replicas_that_fit, total
 from failover.model.steps import Phase, ScaleStep
@@ -39,15 +39,6 @@ def plan_failbacks(
     parts = [hand_over_capacity(fleet, one, waiting, capacity) for one in returns]
     regained = [row for part in parts for row in part.plan.sheds if row.cluster in fleet.sources]
     return [_with_regained(part, regained, one.withheld) for part, one in zip(parts, returns, strict=True)]
-
-
-def with_shed_replicas_back(
-    fleet: FleetView, givers: Sequence[ApplicationFailback]
-) -> list[ApplicationSteps]:
-    """Return the givers' parts, with steps that scale shed workloads back up into the capacity that they free."""
-    waiting = [(owner, one) for owner, one in _waiting_for_capacity(fleet, givers) if owner.mode is Mode.AUTO]
-    capacity = FleetCapacity(fleet)
-    return [hand_over_capacity(fleet, one, waiting, capacity) for one in givers]
 
 
 def _with_regained(

@@ -24,7 +24,7 @@ from failover.planner.records.clients import Clients
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.together.groups import published_in
 
-Requests = dict[ApplicationName, tuple[PlacementRequest, ...]]
+RequestsByApplication = dict[ApplicationName, tuple[PlacementRequest, ...]]
 
 
 def replicas_for_peaks(
@@ -44,12 +44,12 @@ def replicas_for_peaks(
 
 def with_replicas_for_peaks(
     fleet: FleetView,
-    requests: Requests,
+    requests: RequestsByApplication,
     placed: JointPlacement,
     parts: Mapping[ApplicationName, ApplicationSteps],
     free: FreeCapacity,
     targets: Eligibility,
-) -> tuple[Requests, JointPlacement]:
+) -> tuple[RequestsByApplication, JointPlacement]:
     """Raises each cluster to its `replicas_for_peaks`, tier by tier.
 
     These replicas may never be needed. So they get only the capacity that all lost replicas have left, and nothing is shed

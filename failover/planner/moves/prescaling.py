@@ -11,16 +11,14 @@ from dataclasses import replace
 from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.policy import Application, OnShortage, Policy
+from failover.model.policy import Application, Policy
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Snapshot
 from failover.model.steps import Phase, ScaleStep, Step
 from failover.model.text import join_abbreviated
 from failover.model.verdict import VerdictKind
 from failover.planner.clients.needs import clients_in
-from failover.planner.failback.failback import ApplicationFailback
 from failover.planner.failback.rows import capacity_of, placement_rows
-from failover.planner.failback.shared_capacity import with_shed_replicas_back
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.moves.scale_up import has_unusual_load, scaled_up_places
@@ -120,7 +118,7 @@ def end_prescaling(
     runs: Sequence[tuple[RunId, Plan]],
     only: Collection[ApplicationName] = (),
 ) -> Plan:
-    """Plan the removal of the replicas that these pre-scaling runs added. Replicas that were shed for them return.
+    """Plan the removal of the replicas that these pre-scaling runs added.
 
     `only` limits the plan to some applications. An application is left out, with a reason, while one of its pre-scaled clusters cannot be changed.
     """
@@ -131,16 +129,12 @@ def end_prescaling(
     names = snapshot.suspected.intersection(name for _, plan in runs for name in plan.changed)
     drilled = all(plan.starts_standby for _, plan in runs)
     scaled_up = {place for _, plan in runs for place in scaled_up_places(plan)}
-    givers = [
+    scale_downs = [
         _plan_scale_down(fleet, one, [name for of, name in scaled_up if of == one.name], drilled=drilled)
         for one in fleet.policy.applications
         if one.name in names and (not only or one.name in only)
     ]
-    may_have_shed = any(not plan.prepares for _, plan in runs) and any(
-        one.application.on_shortage is OnShortage.SHED for one in givers
-    )
-    parts = with_shed_replicas_back(fleet, givers) if may_have_shed else [one.part for one in givers]
-    parts = [split_large_steps(fleet, one) for one in parts]
+    parts = [split_large_steps(fleet, part) for part in scale_downs]
     applications, steps = (
         tuple(part.plan for part in parts),
         tuple(step for part in parts for step in part.steps),
@@ -170,7 +164,7 @@ def end_prescaling(
 
 def _plan_scale_down(
     fleet: FleetView, application: Application, scaled_up: Collection[ClusterName], *, drilled: bool
-) -> ApplicationFailback:
+) -> ApplicationSteps:
     """`scaled_up`: the clusters that got replicas because they failed under their load."""
     build, published = Builder(application=application.name), published_in(fleet, application)
     targets = shrink_targets(
@@ -218,12 +212,7 @@ def _plan_scale_down(
         capacity_after=capacity,
     )
     plan, kept_steps = keep_webhook_replicas(fleet.residents, plan, () if refusal else steps)
-    return ApplicationFailback(
-        application=application,
-        part=ApplicationSteps(plan=plan, steps=kept_steps),
-        targets=targets,
-        withheld=frozenset(),
-    )
+    return ApplicationSteps(plan=plan, steps=kept_steps)
 
 
 def _keep_serving_standbys(

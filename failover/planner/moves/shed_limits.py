@@ -38,6 +38,7 @@ def with_shed_limits(
     """The requests with their limits. `unlimited` sheds for the whole demand, and shows where DNS would send clients.
 
     The estimate cannot tell what an application needs whose clients do not come through DNS, so that one has no limit.
+    While a zone cannot be read, no client can be moved either, and only the total of the replicas has to carry them.
     """
     clients = clients_in(fleet, application).after(
         zip(unlimited.record_zones, unlimited.records, strict=True)
@@ -45,7 +46,8 @@ def with_shed_limits(
     outlook = replace(outlook_of(fleet, application), clients=clients)
     # A source whose zone cannot be changed now will still lose its clients.
     shares = outlook.without(fleet.sources)
-    if not clients.known or not shares:
+    is_zone_unread = not clients.known and any(name.zone not in fleet.zones for name in application.dns)
+    if not is_zone_unread and not (clients.known and shares):
         return tuple(cases)
     is_overloaded = bool(outlook.overloaded())
     served = set[ClusterName]() if is_overloaded else _seen_to_serve(fleet, application, shares)
@@ -61,9 +63,12 @@ def with_shed_limits(
         elif need.load.collapses:
             # Collapsed replicas may fail the cluster's probe too, and then no later plan could add any there.
             need = replace(need, load=replace(need.load, utilisation=need.load.cautious_utilisation))
-        service = service_at(clients, need, {}, shares, floor=application.floor)
+        staying = clients.staying_in_fleet(need.resting)
+        arriving = {name: share * staying for name, share in shares.items()}
+        service = service_at(clients, need, {}, arriving, floor=application.floor)
         if service.supply.pooled:
-            total = 0 if served == shares.keys() else ceil(need.load.utilisation * service.supply.demand)
+            is_served = clients.known and served == shares.keys()
+            total = 0 if is_served else ceil(need.load.utilisation * service.supply.demand)
             limit = ShedLimit(total=max(total, case.loss.kept + _lacking_to_be_whole(case, shares)))
         else:
             needed = {name: 0 if name in served else count for name, count in service.least.items()}

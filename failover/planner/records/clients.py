@@ -109,6 +109,27 @@ class Clients:
                 found[one] = found.get(one, 0) + share * staying / len(names)
         return found
 
+    def staying_in_fleet(self, baseline: Mapping[ClusterName, int]) -> Fraction:
+        """The part of the fleet's usual clients that DNS still sends to the fleet. `shares` divides only those.
+
+        If a name has three clusters and one address outside the fleet, the fleet usually gets 3/4 of its clients. Without one
+        cluster it gets 2/3, which is 8/9 of the usual. Under routing by location, all of them may stay.
+        """
+        if self.by_location or not self.known:
+            return Fraction(1)
+        staying = []
+        for name, held in self.names.items():
+            inside = sum(self._answered_weights(name, held).values())
+            usual = sum(self._baseline_weights(name, held, baseline, ()).values())
+            outside = sum(_exact(held.weight_of(value)) if held.weights else 1 for value in held.answered)
+            outside -= inside
+            # The clients of an outside record that the provider withholds come to the fleet.
+            foreign = {member.value for member in held.members if member.foreign}
+            if foreign.intersection(self.withheld.get(name, ())) or not 0 < inside < usual:
+                return Fraction(1)
+            staying.append(quotient(inside, inside + outside) / quotient(usual, usual + outside))
+        return max(staying)
+
     def baseline_shares(
         self, baseline: Mapping[ClusterName, int], beside: Collection[ClusterName] = ()
     ) -> Shares:

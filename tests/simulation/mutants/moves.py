@@ -72,13 +72,13 @@ def prepares_too_much() -> list[Patch]:
 
 
 def scales_up_any_application() -> list[Patch]:
-    from failover.controller.automation.failing_places import Cause, FailingPlaces
+    from failover.controller.automation.failing_places import CallCause, FailingPlaces
     from failover.planner.moves import scale_up
 
     usual = FailingPlaces._outage_call
 
     def as_overload(*arguments: Any) -> Any:
-        return replace(usual(*arguments), cause=Cause.OVERLOAD)
+        return replace(usual(*arguments), cause=CallCause.OVERLOAD)
 
     return [
         (FailingPlaces, "_outage_call", as_overload),
