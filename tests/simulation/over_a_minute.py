@@ -4,7 +4,7 @@ import pytest
 
 BROKEN_PATHS = "87196668-path-recovered"
 COLLISION = "640100335-count-that-never-fits"
-DELISTED = "261000158-shed-for-a-delisted-cluster"
+DELISTED = "261000158-shed-at-a-higher-load"
 NO_NAMESPACE = "880720-namespace-of-substitutes-deleted"
 
 SINGLE_WRITER = (
@@ -14,6 +14,7 @@ OVER_A_MINUTE = {
     BROKEN_PATHS: SINGLE_WRITER,
     COLLISION: SINGLE_WRITER,
     NO_NAMESPACE: "without `traffic: adaptive`, only a person fails back, or moves clients from a cluster whose probe passes",
+    DELISTED: SINGLE_WRITER,
     "87197364-shed-until-failback": "without `traffic: adaptive`, only a person's failback ends what the estimate has shed for",
     "752222697-lost-changes": "after a restore, the failover waits until a person runs `failover resume` (I28)",
 }

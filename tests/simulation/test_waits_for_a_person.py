@@ -88,7 +88,7 @@ def test_adaptive_traffic_stays_within_the_minute(name: str, request: pytest.Fix
     assert len(failbacks) > len(by_hand)
     assert [str(one) for one in UNFIXED.new(name, result.violations) if one.harm is not Harm.LESSER] == []
     assert set(result.intolerable) <= {Intolerable.AVOIDABLE}
-    if name in (BROKEN_PATHS, COLLISION):
+    if name != NO_NAMESPACE:
         expect_over_a_minute(request, name)
     assert result.cost.longest_avoidable_s <= AVOIDABLE_S
 

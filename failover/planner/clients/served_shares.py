@@ -21,6 +21,8 @@ from failover.planner.records.clients import Clients
 
 CLEARLY_WORSE = Fraction(1, 100)
 """A change is refused if at least this additional share of clients would fail."""
+PLANNED_OVERLOAD_MAX = Fraction(1, 20)
+"""The same for an overload that a planned move would cause. Its stages and replicas come whole, so it cannot always avoid one."""
 MORE_ERRORS = Fraction(3, 2)
 """Below this ratio, two clusters may have the same fault."""
 AFTER_RECOVERY = ReplicaLoad(utilisation=Fraction(9, 10))
@@ -170,7 +172,11 @@ class ServedShares:
         failing = sorted(name for name in gaining if errors.get(name) and name not in outlook.overloaded())
         short = sorted(name for name in gaining.difference(failing) if then.clusters[name].overloaded)
         collapsing = self.application.load.collapses and any(then.clusters[name].collapses for name in short)
-        if not collapsing and harm < (0 if self.must_help else CLEARLY_WORSE):
+        if self.must_help:
+            tolerated = Fraction()
+        else:
+            tolerated = CLEARLY_WORSE if self.after_loss or failing else PLANNED_OVERLOAD_MAX
+        if not collapsing and harm < tolerated:
             return None
         causes = [f"more of them would go to {', '.join(failing)}, where probes fail"] if failing else []
         causes += dict.fromkeys(describe_shortage(name, then.clusters[name]) for name in short)

@@ -30,7 +30,7 @@ from failover.planner.steps.split import split_large_steps
 from failover.planner.target.baseline_recording import baseline_rows
 from failover.planner.target.changes import changes_of, shrink_steps
 from failover.planner.target.fleet_capacity import FleetCapacity
-from failover.planner.target.target import Target, Targets, current_targets, may_change, may_grow
+from failover.planner.target.target import Target, Targets, current_targets, may_change, may_grow, takeover_of
 
 ShedByBorrower = Mapping[ApplicationName, Sequence[Shed]]
 """By borrower."""
@@ -186,7 +186,9 @@ def _needed_replicas(fleet: FleetView, borrower: Application, target: Target) ->
             needed[cluster], spare = count - unneeded, spare - unneeded
         # A cluster that gets clients keeps a replica of each workload.
         return {cluster: max(count, int(cluster in shares)) for cluster, count in needed.items()}
-    needed = dict.fromkeys(target.goal, 0) | service.least
+    # The clients of a cluster that the policy has taken out of DNS need replicas too.
+    takeover, least = takeover_of(fleet, borrower, target, shares), service.least
+    needed = {cluster: max(least.get(cluster, 0), takeover.get(cluster, 0)) for cluster in target.goal}
     if service.served < 1:
         # Some cluster lacks ready replicas for its share, and may lose its clients to the others.
         return {cluster: max(count, needed[cluster]) for cluster, count in target.goal.items()}

@@ -80,7 +80,10 @@ class OnSuspicionOnlyAdds(Oracle):
             )
 
     def _may_be_overloaded(self, step: ScaleStep) -> bool:
-        """Whether an adaptive application has failed there lately, or was suspended there more than once."""
+        """Whether an adaptive application has failed there lately, or was suspended there more than once.
+
+        Once is enough while another cluster is out of DNS, whose clients it would share after its return.
+        """
         suspensions = [
             change
             for run in self.runs.by_id.values()
@@ -89,7 +92,14 @@ class OnSuspicionOnlyAdds(Oracle):
         ]
         failed = self.world.was_failing_within(step.cluster, step.application, MEASURED_S + DECISION_DELAY_S)
         seems_to_fail = failed or bool(self.world.blind_vantages(step.cluster))
-        return asks_for_it(self.world, step.application) and (seems_to_fail or len(suspensions) > 1)
+        others_have_left = any(
+            cluster != step.cluster and (run.suspends or run.plan.run_kind in (*UNPLANNED, RunKind.DRAIN))
+            for run in self.runs.by_id.values()
+            if step.application in run.plan.changed
+            for cluster in run.plan.sources
+        )
+        may_lack_replicas = len(suspensions) > 1 or (bool(suspensions) and others_have_left)
+        return asks_for_it(self.world, step.application) and (seems_to_fail or may_lack_replicas)
 
     def _holds_suspended(self, step: ScaleStep) -> bool:
         """Whether the step keeps an autoscaler from shrinking in a cluster whose address was suspended."""
