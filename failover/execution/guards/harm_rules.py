@@ -129,7 +129,7 @@ def address_harm_refusal(
     # No overload explains a failure where the API server has just fallen silent too.
     unread = outlook.errors.keys() - {cluster for cluster, _ in reading.ready}
     refusal = ServedShares(
-        application=application,
+        application=replace(application, databases=()),  # these runs move no writer
         outlook=replace(outlook, own_faults=unread.union(outlook.own_faults)),
         probes=situation.probes,
         ready_after=reading.last_ready,

@@ -61,9 +61,11 @@ class ServedShares:
     def refusal(self, changes: Iterable[tuple[ZoneName | None, RecordChange]]) -> Refusal | None:
         """Refuses the first change after which clearly fewer clients of its DNS name are served.
 
-        The clients of an application with a database follow its writer in any case, and probes do not show where that is.
+        The clients of an application with a database follow its writer in any case, and probes do not show where that is. Such a
+        change is checked only to spare replicas that collapse.
         """
-        if self.application.databases and not self.must_help:
+        may_collapse = self.application.load.collapses and self.application.beside is None
+        if self.application.databases and not may_collapse:
             return None
         for zone, change in changes:
             if change.after.same_data(change.before):
@@ -144,7 +146,9 @@ class ServedShares:
         `lossy` clusters fail their `measured` share while idle, so an overload comes on top.
         """
         needs = {
-            ref: need for ref, need in self.outlook.needs.items() if self.after_loss or need.follows_names
+            ref: need
+            for ref, need in self.outlook.needs.items()
+            if self.after_loss or need.follows_names or need.load.collapses
         }
         if self.is_over and not lossy:
             needs = {ref: replace(need, load=AFTER_RECOVERY) for ref, need in needs.items()}

@@ -16,6 +16,7 @@ from failover.model.ids import ClusterName
 from failover.model.inventory import WaitCause, WorkloadState
 from failover.model.policy import Application, Workload
 from failover.model.ratios import product, quotient, sum_of
+from failover.model.traffic import StatedLoad
 from failover.model.values import replace, value_type
 from failover.planner.clients.estimate import Shares, Supply, estimate
 from failover.planner.clients.floor import keeps_floor
@@ -222,7 +223,8 @@ def placed_replicas(states: Mapping[ClusterName, WorkloadState]) -> dict[Cluster
 def follows_names(application: Application, workload: Workload, states: Collection[WorkloadState]) -> bool:
     """Whether a workload serves only the clients that come to its own cluster.
 
-    A single writer serves all. So may a workload that no Service selects, or one of several that a mesh connects.
+    A single writer serves all. So may a workload that no Service selects, or one of several that a mesh connects. A
+    policy that states its `load` asks for the load of each cluster, so it is not given the benefit of that doubt.
     """
     many = [one for one in application.workloads if not one.has_single_writer(by_volume=False)]
     if all(one.ref != workload.ref for one in many):
@@ -235,4 +237,5 @@ def follows_names(application: Application, workload: Workload, states: Collecti
         selected = workload.released.selected or len(application.workloads) == 1
     listed = {one for name in application.dns for one in name.clusters}
     beside = listed <= {rule.cluster for rule in workload.placement}
-    return selected and (len(many) == 1 or (application.together and beside))
+    stays_local = application.together or application.load != StatedLoad()
+    return selected and (len(many) == 1 or (stays_local and beside))
