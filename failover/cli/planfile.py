@@ -15,7 +15,10 @@ PARTS = ("plan", "hash", "blast_radius")
 def write_plan(answer: dict[str, Any], path: Path) -> None:
     """Save a plan for `failover apply`. Raises Stop where the file cannot be written."""
     parts = {key: answer[key] for key in PARTS}
-    text = json.dumps({"digest": _digest(parts), **parts}, indent=1, sort_keys=True, ensure_ascii=False)
+    # The loads have a digest of their own, so that a release which does not know them can read the file.
+    loads = answer.get("loads", {})
+    saved = {"digest": _digest(parts), **parts, "loads": loads, "loads_digest": _digest(loads)}
+    text = json.dumps(saved, indent=1, sort_keys=True, ensure_ascii=False)
     try:
         path.write_text(text + "\n", encoding="utf-8")
     except OSError as error:
@@ -24,7 +27,7 @@ def write_plan(answer: dict[str, Any], path: Path) -> None:
 
 
 def read_plan(path: Path) -> dict[str, Any]:
-    """The plan, hash and blast radius in a plan file. Raises Stop for another file, and for an edited one."""
+    """The plan, hash, blast radius and loads in a plan file. Raises Stop for another file, and for an edited one."""
     try:
         found = json.loads(path.read_text(encoding="utf-8"))
     except OSError as error:
@@ -36,13 +39,19 @@ def read_plan(path: Path) -> dict[str, Any]:
             exit_codes.USAGE, f"{path} is not a plan file written by this version of `failover plan --out`"
         )
     parts = {key: found[key] for key in PARTS}
-    if found["digest"] != _digest(parts) or found["hash"] != _hash_of(found["plan"], path):
+    loads = found.get("loads", {})
+    are_loads_edited = bool(loads) and found.get("loads_digest") != _digest(loads)
+    if (
+        are_loads_edited
+        or found["digest"] != _digest(parts)
+        or found["hash"] != _hash_of(found["plan"], path)
+    ):
         raise Stop(
             exit_codes.REFUSED,
             f"{path} was changed after it was written: its content does not match its hash. "
             "Make a new one with `failover plan … --out`.",
         )
-    return parts
+    return {**parts, "loads": loads or {}}
 
 
 def _hash_of(plan: Any, path: Path) -> str:

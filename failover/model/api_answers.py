@@ -75,6 +75,7 @@ class Planned(TypedDict, total=False):
     last_run: str
     accepted_loss: NotRequired[list[Data]]
     missing_rights: list[Data]
+    loads: NotRequired[Data]
 
 
 class Started(Planned):

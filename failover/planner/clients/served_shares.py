@@ -145,10 +145,12 @@ class ServedShares:
         unless probes fail. Clients never move from an unobserved or disputed cluster to a failing one.
         `lossy` clusters fail their `measured` share while idle, so an overload comes on top.
         """
+        # A name that divides its clients unlike the others has only a part of the load. The `floor` rule adds them all up.
+        has_all_clients = before.shares(self.outlook.baseline) == self.outlook.shares
         needs = {
             ref: need
             for ref, need in self.outlook.needs.items()
-            if self.after_loss or need.follows_names or need.load.collapses
+            if self.after_loss or need.load.collapses or (need.follows_names and has_all_clients)
         }
         if self.is_over and not lossy:
             needs = {ref: replace(need, load=AFTER_RECOVERY) for ref, need in needs.items()}
