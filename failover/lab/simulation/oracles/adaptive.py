@@ -306,8 +306,11 @@ class SuspensionsEnd(AddressOracle):
         serves = world.ready(cluster, MAIN_WORKLOADS[application]) and not world.was_failing_within(
             cluster, application, 0.0
         )
+        ref = MAIN_WORKLOADS[application]
+        was_scaled_down = world.wanted(cluster, ref) < world.initial_replicas(cluster, ref)
         return (
             bool(listed and serves)
+            and not was_scaled_down  # it may not carry its share
             and not self.stopped
             and not is_hindered(world)
             and all(map(world.serves, world.clusters))

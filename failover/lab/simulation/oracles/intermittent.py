@@ -9,10 +9,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from failover.lab.simulation import trace
+from failover.lab.simulation.lost_requests import answered_shares
 from failover.model.changes import ScaleChange
 from failover.model.ids import VantageName
 from failover.model.journal import IntentRecorded, PersonSaid
 
+from .adaptive import MEASURED_S, asks_for_it
 from .base import Oracle, TrackedRun, found_after_crash
 
 
@@ -51,7 +53,20 @@ class OnlyAfterTenBadMinutes(Oracle):
         if isinstance(entry, IntentRecorded) and isinstance(entry.intent.change, ScaleChange):
             self._check_scale(entry.intent.change, self.runs.by_id.get(entry.intent.run), event.at)
 
+    def _leaves_dead_cluster_for_standby(self, run: TrackedRun) -> bool:
+        """An adaptive application leaves its only active cluster on the evidence that would suspend an address."""
+        world, names = self.world, [str(part.application) for part in run.plan.applications]
+        return run.plan.own_failure and all(
+            asks_for_it(world, name)
+            and len(answered_shares(world, name)) == 1
+            and world.was_failing_within(cluster, name, MEASURED_S)
+            for name in names
+            for cluster in run.plan.sources
+        )
+
     def _check_evidence(self, run: TrackedRun, at: float) -> None:
+        if self._leaves_dead_cluster_for_standby(run):
+            return
         worst = 0.0
         for cluster in run.plan.sources:
             seen = list(self._failure_stats(run, cluster))
