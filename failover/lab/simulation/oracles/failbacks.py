@@ -20,8 +20,8 @@ from .adaptive import RETURN_S, returns_for_need
 from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun
 
 ROUNDING_S = 1e-6
-NEEDED_S = 0.0
-"""While clients fail elsewhere, automation fails back as it restores an address: as soon as the cluster serves."""
+NEEDED_S = 0.1
+"""While clients fail elsewhere, automation fails back as it restores an address: once a probe has passed there."""
 
 
 class FailbackWhenStable(Oracle):
