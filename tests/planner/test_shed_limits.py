@@ -104,7 +104,11 @@ def test_nothing_is_shed_in_a_cluster_that_gets_no_clients() -> None:
 
 
 def test_workloads_that_serve_all_clusters_are_limited_in_total() -> None:
-    stage = full_fleet(StatedLoad(utilisation=0.75), room=9, parts=(WEB, Part("cart", 3)))
+    stage = full_fleet(
+        StatedLoad(utilisation=0.75),
+        room=9,
+        parts=(replace(WEB, selected=False), Part("cart", 3, selected=False)),
+    )
     stage.lose(EAST)
     left = [stage.table()[name] for name in (NORTH, WEST)]
     assert [sum(counts) for counts in zip(*left, strict=True)] == [9, 3]
