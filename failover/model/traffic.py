@@ -33,7 +33,7 @@ class RequestQueries:
 
 @value_type
 class StatedLoad:
-    """What the policy says about an application's replicas.
+    """The load and capacity of an application's replicas, as its policy states them.
 
     `utilisation`: the part of its capacity, from 0 to 1, that a replica usually uses. `requests_per_replica`: the most
     requests per second that one carries. `collapses`: overloaded replicas fail every request, and not only the excess.

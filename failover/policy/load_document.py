@@ -1,4 +1,4 @@
-"""An Application's `load`: what its replicas carry."""
+"""An Application's `load`: the utilisation and capacity of its replicas."""
 
 from typing import Annotated, Any
 
@@ -23,7 +23,7 @@ def _percent_schema(schema: dict[str, Any]) -> None:
 
 
 class LoadDocument(Document):
-    """What the application's replicas carry. It decides whether the other clusters can take a failing one's clients (docs/guides/load.md)."""
+    """The utilisation and capacity of the application's replicas. They decide whether the other clusters can take a failing one's clients (docs/guides/load.md)."""
 
     utilisation: Annotated[float | None, BeforeValidator(_without_percent_sign)] = Field(
         None,

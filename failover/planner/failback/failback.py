@@ -9,7 +9,6 @@ domains stay evacuated.
 """
 
 from collections.abc import Collection, Iterator
-from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.plan import ApplicationPlan
@@ -19,6 +18,7 @@ from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
 from failover.planner.clients.delisted import takeover_minimum
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.served_shares import PLANNED_OVERLOAD_MAX
 from failover.planner.clients.service import need_during_drain, service
 from failover.planner.desired.names import AfterPlan, duties_of, serving_workloads
 from failover.planner.desired.versions import VersionUpdate, plan_version_update, refuse_missed_release
@@ -49,9 +49,6 @@ from failover.planner.target.shares import prescale_autoscaled, replace_delisted
 from failover.planner.target.target import Target, Targets, takeover_of
 from failover.planner.target.writers import other_writer_clusters, writer_failback_clusters
 from failover.planner.together.groups import published_in
-
-OVERLOAD_MAX = Fraction(5, 100)
-"""A cluster that the policy no longer lists stays in DNS if this share of the clients would otherwise find too few replicas."""
 
 
 @value_type
@@ -269,7 +266,7 @@ def _describe_shortfall(
         name: state.ready for name in target.goal if (state := fleet.state(name, target.ref)) is not None
     }
     after = service(now.after(ramp.net), need, target.goal, floor=floor)
-    if service(now, need, ready, floor=floor).served - after.served < OVERLOAD_MAX:
+    if service(now, need, ready, floor=floor).served - after.served < PLANNED_OVERLOAD_MAX:
         return ""
     return (
         f"{after.capacity} replicas of {target.ref} would receive traffic that needs "

@@ -27,7 +27,7 @@ QUICK_START_S = 10.0
 
 @value_type
 class FailureTimes:
-    """What the present facts do not tell about a failing place. A new leader begins with what it finds.
+    """Two moments that the leader remembers about a failing cluster. A new leader counts from its own start.
 
     `found_mono`: when the failure was found, and so when replacement replicas were requested. `overloaded_mono`: when it last
     failed under other clusters' clients.

@@ -60,7 +60,7 @@ class MandateReader:
     def read(
         self, endpoints: Mapping[str, Mapping[str, ServedPlace]], *, has_leader: bool
     ) -> dict[str, Mandate]:
-        """What automation may do for each application now."""
+        """Automation's present permissions, by application."""
         world = self._world
         applications = world.full_policy.applications
         unfit = {entry.name: self._clusters_to_leave(entry, endpoints[entry.name]) for entry in applications}

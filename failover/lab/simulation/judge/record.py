@@ -56,7 +56,7 @@ def failures_of(shares: Mapping[str, float], endpoints: Mapping[str, ServedPlace
 
 
 class Mandate(NamedTuple):
-    """What automation may do for an application. By default: nothing.
+    """Automation's permissions for one application. By default it has none.
 
     * `acts`: the mode is `auto`, and no person's order, freeze or fault stops the leader.
     * `returns`: it may also return clients to a recovered cluster without a person.
