@@ -13,6 +13,8 @@ from failover.model.values import value_type
 
 BY_HTTPS = "; by HTTPS, "
 """In the detail of a check by plain HTTP: what follows says why HTTPS was not used."""
+RECENT_FAILURE_S = 10.0
+"""A finding is `recent` for this long after a failed request."""
 
 
 class ServiceState(StrEnum):

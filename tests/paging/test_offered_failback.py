@@ -6,6 +6,7 @@ import pytest
 
 from failover.controller.decisions.offered_commands import request_of_command
 from failover.model.checks import Answer
+from failover.model.errors import Refused
 from failover.model.policy import OnShortage, PlacementRule, Workload, Writers
 from tests.controller.test_suspended_addresses import virtual
 from tests.paging.stories import PAGER
@@ -13,6 +14,7 @@ from tests.support.adaptive_fleet import NORTH, AdaptiveFleet, an_adaptive_fleet
 from tests.support.policies import FAST, WEB, policy
 
 BOOKS = replace(WEB, name="books")
+FAILBACK = request_of_command("failover failback region/north")
 
 
 async def north_stays_out(writer_in: str = "") -> AdaptiveFleet:
@@ -59,6 +61,20 @@ async def test_the_offered_failback_runs_and_leaves_a_writer_where_it_is(writer_
     )
 
 
+@pytest.mark.parametrize("west_fails", [True, False])
+@virtual
+async def test_a_failback_waits_for_stable_only_while_clients_are_served(west_fails: bool) -> None:
+    fleet = await north_stays_out("south-1")
+    fleet.revive_cluster("north-1")
+    await (offered_once_west_fails(fleet) if west_fails else fleet.clock.sleep(150))
+    if west_fails:
+        assert (await fleet.ended((await fleet.ask(**FAILBACK))["run"])).state == "done"
+    else:
+        with pytest.raises(Refused, match="not-stable"):
+            await fleet.ask(**FAILBACK)
+    assert (NORTH in fleet.held.values) == west_fails
+
+
 @virtual
 async def test_a_cordoned_region_is_not_offered() -> None:
     fleet = await north_stays_out()
@@ -82,3 +98,5 @@ async def test_a_failback_that_would_move_a_writer_is_not_offered() -> None:
     assert fleet.replicas(BOOKS)["south-1"][0] + fleet.replicas(BOOKS)["west-1"][0] == 1
     fleet.revive_cluster("north-1")
     assert await offered_once_west_fails(fleet) == []
+    with pytest.raises(Refused, match="not-stable"):
+        await fleet.ask(**FAILBACK)

@@ -89,6 +89,18 @@ def test_an_unreadable_zone_limits_shedding_in_total(load: StatedLoad, shed: int
     assert sum(step.before - step.after for step in steps if is_shed(step)) == shed
 
 
+def test_an_unreadable_zone_is_no_reason_to_shed_for_clients_who_are_served() -> None:
+    stage = full_fleet()
+    stage.lose(EAST)
+    shop = stage.apps[0]
+    stage.apps[0] = replace(shop, more=shop.more | {"load": StatedLoad(utilisation=0.9)})
+    now, (move,) = stage.snapshot.now, stage.snapshot.displacements
+    facts = {"zones": (), "displacements": (replace(move, finished_at=now.wall - timedelta(hours=1)),)}
+    passed = {(SHOP, NORTH): now.mono, (SHOP, WEST): now.mono}
+    assert any(map(is_shed, evacuation(stage, **facts).steps))
+    assert not any(map(is_shed, evacuation(stage, **facts, served_mono=passed).steps))
+
+
 def test_free_capacity_serves_the_whole_demand() -> None:
     stage = full_fleet(StatedLoad(utilisation=0.5), room=10)
     stage.lose(EAST)
@@ -120,12 +132,59 @@ def test_an_application_without_dns_names_sheds_for_its_demand() -> None:
     assert replicas(stage, WEST) == (6, 2)
 
 
-def test_measured_failures_raise_the_limit_to_the_demand() -> None:
-    stage = full_fleet()
+def failing(share: float, *, recent: bool = True) -> dict[tuple[str, str], ServiceHealth]:
+    health = replace(FAILING, failures=(replace(ERRORS, share=share, recent=recent),))
+    return {(SHOP, NORTH): health, (SHOP, WEST): health}
+
+
+@pytest.mark.parametrize(
+    ("load", "share", "expected"),
+    [
+        (UNSTATED, 0.02, (5, 3)),
+        (UNSTATED, 0.2, (5, 3)),
+        (UNSTATED, 0.25, (6, 2)),
+        (UNSTATED, 1.0, (6, 2)),
+        (StatedLoad(utilisation=0.5, collapses=True), 0.1, (6, 2)),
+    ],
+)
+def test_measured_failures_raise_the_limit_by_what_they_show(
+    load: StatedLoad, share: float, expected: tuple[int, int]
+) -> None:
+    stage = full_fleet(load)
     stage.lose(EAST)
-    stage.carry_out(evacuation(stage, services={(SHOP, NORTH): FAILING, (SHOP, WEST): FAILING}))
-    assert replicas(stage, NORTH) == replicas(stage, WEST) == (6, 2)
+    stage.carry_out(evacuation(stage, services=failing(share)))
+    assert replicas(stage, NORTH) == replicas(stage, WEST) == expected
     assert not give_back(stage).steps, "the checks pass only thanks to these replicas"
+
+
+@pytest.mark.parametrize(
+    ("ready_for_s", "recent", "sheds_more"), [(2, True, False), (30, False, False), (30, True, True)]
+)
+def test_only_failures_after_the_latest_replicas_ask_for_more(
+    ready_for_s: int, recent: bool, sheds_more: bool
+) -> None:
+    stage = full_fleet(StatedLoad(utilisation=0.75))
+    stage.lose(EAST)
+    (move,) = stage.snapshot.displacements
+    moved = replace(move, finished_at=stage.snapshot.now.wall - timedelta(seconds=ready_for_s))
+    made = evacuation(stage, displacements=(moved,), services=failing(0.1, recent=recent))
+    assert any(map(is_shed, made.steps)) == sheds_more
+
+
+def test_errors_from_before_the_move_show_no_overload() -> None:
+    stage = full_fleet()
+    stage.kinds[EAST] = VerdictKind.DOWN
+    assert not any(map(is_shed, evacuation(stage, services=failing(0.2)).steps))
+
+
+def test_replicas_go_to_the_cluster_that_fails_under_the_moved_clients() -> None:
+    stage = full_fleet(room=12, more={"mode": Mode.AUTO, "together": False})
+    stage.room[WEST] = 8
+    stage.lose(EAST)
+    assert (replicas(stage, NORTH), replicas(stage, WEST)) == ((8, 4), (4, 4))
+    stage.room[WEST] = 12
+    stage.carry_out(evacuation(stage, services={(SHOP, WEST): FAILING}))
+    assert replicas(stage, WEST)[0] == 6
 
 
 @pytest.mark.parametrize(("passed_after_s", "sheds_in"), [(1, {NORTH, WEST}), (3600, {NORTH})])

@@ -26,7 +26,7 @@ from failover.execution.guards.prescale_rules import (
     suspended_replacement_refusals,
 )
 from failover.execution.guards.record_rules import CONVERGING_RUN_KINDS
-from failover.execution.guards.return_rules import automatic_failback_refusals
+from failover.execution.guards.return_rules import automatic_failback_refusals, is_return_needed
 from failover.execution.guards.rules import RULES, refuse
 from failover.execution.guards.shed_rules import plan_shed_refusals
 from failover.execution.guards.suspension_rules import order_refusals
@@ -97,7 +97,8 @@ def _run_refusals(plan: Plan, situation: GuardContext, actor: str) -> list[Refus
     elif plan.run_kind is RunKind.FAILBACK and actor == AUTOMATION:
         found += automatic_failback_refusals(plan, situation)
     elif plan.run_kind is RunKind.FAILBACK:
-        found += failback_refusals(plan, situation, waits=not is_drill(actor))
+        waits = all(_waits_for_stable(part, plan, situation, actor) for part in plan.applications)
+        found += failback_refusals(plan, situation, waits=waits and not is_drill(actor))
     elif plan.run_kind is RunKind.REBALANCE:
         found += rebalance_refusals(plan, situation)
     elif plan.run_kind is RunKind.PREPARATION:
@@ -264,8 +265,12 @@ def _application_refusals(
     follows = any(
         one.database and one.database.way and name in one.database.beside for one in plan.applications
     )
-    if plan.run_kind is RunKind.FAILBACK and not follows and actor != AUTOMATION:
-        yield from app_failback_refusals(name, plan, situation, waits=not is_drill(actor))
+    if plan.run_kind is RunKind.FAILBACK and actor != AUTOMATION:
+        waits = _waits_for_stable(part, plan, situation, actor)
+        if waits and not all(_waits_for_stable(other, plan, situation, actor) for other in plan.applications):
+            yield from (replace(why, application=name) for why in failback_refusals(plan, situation))
+        if not follows:
+            yield from app_failback_refusals(name, plan, situation, waits=waits)
     yield from _single_writer_refusals(application, plan, situation, automatic)
     yield from _no_target_refusals(part, plan)
     yield from _share_per_step_refusals(part, plan, situation)
@@ -277,6 +282,12 @@ def _application_refusals(
                 f"{busy[row.owner]} is still under way for that application"
             )
             yield refuse("busy", sentence, busy[row.owner], application=name)
+
+
+def _waits_for_stable(part: ApplicationPlan, plan: Plan, situation: GuardContext, actor: str) -> bool:
+    if is_automatic(actor):
+        return not is_drill(actor)
+    return part.left_out is not None or not is_return_needed(part, plan, situation)
 
 
 def _single_writer_refusals(

@@ -1,4 +1,4 @@
-"""Safety rules for a failback that automation starts (I26). They replace the wait for `stable`, for adaptive applications only."""
+"""Safety rules for a failback that does not wait for `stable` (I26): automation's for an adaptive application, or a needed one."""
 
 from collections.abc import Iterator
 from datetime import timedelta
@@ -8,7 +8,7 @@ from failover.execution.guards.ongoing_outages import failed_back_applications, 
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.displaced import DISPLACING_RUN_KINDS, RunSummary
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.plan import Plan, RunKind
+from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.service import FailureCause, ServiceState
@@ -108,6 +108,28 @@ def _person_took_part(move: RunSummary, own: list[RunSummary]) -> bool:
         one.aborted_by or (one.run_kind in DISPLACING_RUN_KINDS and not one.automatic)
         for one in there
         if one.opened_at > since
+    )
+
+
+def is_return_needed(part: ApplicationPlan, plan: Plan, situation: GuardContext) -> bool:
+    """Whether a person's failback of this application need not wait for `stable`.
+
+    That wait keeps served clients away from a cluster that may fail again. So it ends once requests fail where the clients
+    are, or where replicas were shed for them. A writer or a database always waits: a second failure could cost data.
+    """
+    application = next(
+        (entry for entry in situation.policy.applications if entry.name == part.application), None
+    )
+    if application is None or application.databases:
+        return False
+    writers = {workload.ref for workload in application.workloads if situation.has_single_writer(workload)}
+    if any(step.workload in writers for step in plan.scales):
+        return False
+    places = [(application.name, cluster) for cluster in application.clusters if cluster not in plan.sources]
+    places += [(row.owner, row.cluster) for row in part.sheds]
+    return any(
+        clients_fail_in(name, cluster, situation) and situation.service_of(name, cluster, None).measured_share
+        for name, cluster in places
     )
 
 

@@ -75,7 +75,7 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     ("capacity-floor", "I9", BY_NAME, "enough replicas must be ready elsewhere before clients move or replicas are removed"),
     ("shed", "I9", BY_NAME, ("to free capacity, only lower-priority applications are scaled down, and only if `onShortage: shed` " "allows it. An application with a DNS name keeps a replica in each cluster")),
     ("no-target", "I11", BY_NAME, "an application is moved only if another cluster can run it"),
-    ("not-stable", "I26", BY_NAME, "a failback requires a cluster that has been healthy for the `stable` period"),
+    ("not-stable", "I26", BY_NAME, "a failback requires a cluster that has been healthy for the `stable` period, unless clients fail elsewhere"),
     ("held-down", "I26", BY_NAME, "after a cluster has flapped, a waiting period must pass before the cluster receives replicas or a failback"),
     ("moved-on", "I26", BY_NAME, "this rule has no effect, because failbacks work in any order; the name is still accepted for existing scripts"),
     ("version", "I26", BY_NAME, "traffic returns only to a cluster that runs the desired version"),

@@ -20,13 +20,12 @@ from failover.health.checks.samples import (
     worst_vantage,
 )
 from failover.health.checks.significance import FAILURES_MIN, RequestTally
-from failover.model.checks import CheckFinding
+from failover.model.checks import RECENT_FAILURE_S, CheckFinding
 from failover.model.ids import ClusterName
 from failover.model.service import FailureCause, ServiceState
 from failover.model.text import join_abbreviated
 
 PAGE_AFTER_S = 60.0
-RECENT_FAILURE_S = 10.0
 QUIET_S = 20.0
 """Failures with a shorter pause between them count as one stretch."""
 RECOVERY_BY_CHANCE = 0.0001

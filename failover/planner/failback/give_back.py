@@ -189,8 +189,13 @@ def _needed_replicas(fleet: FleetView, borrower: Application, target: Target) ->
     # The clients of a cluster that the policy has taken out of DNS need replicas too.
     takeover, least = takeover_of(fleet, borrower, target, shares), service.least
     needed = {cluster: max(least.get(cluster, 0), takeover.get(cluster, 0)) for cluster in target.goal}
-    if service.served < 1:
-        # Some cluster lacks ready replicas for its share, and may lose its clients to the others.
+    left = {
+        cluster: min(count, max(needed.get(cluster, 0), need.resting.get(cluster, 0)))
+        for cluster, count in ready.items()
+    }
+    afterwards = service_at(outlook.clients, need, left, shares, floor=borrower.floor)
+    # A cluster that lacks ready replicas for its share may lose its clients to the others. The floor binds any removal.
+    if service.served < 1 or not afterwards.keeps(borrower.floor):
         return {cluster: max(count, needed[cluster]) for cluster, count in target.goal.items()}
     return needed
 

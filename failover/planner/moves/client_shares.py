@@ -15,9 +15,14 @@ from failover.model.values import replace, value_type
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import Need, replicas_for_shares, service, service_at
 from failover.planner.fleet_view import FleetView
-from failover.planner.moves.losses import Eligibility, PlacementRequest, candidates, replica_requests
+from failover.planner.moves.losses import (
+    Eligibility,
+    PlacementRequest,
+    candidates,
+    failing_by_own_fault,
+    replica_requests,
+)
 from failover.planner.placement.adapter import JointPlacement
-from failover.planner.placement.eligibility import last_resorts
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.presence import Presence, presence_in
 from failover.planner.records.clients import Clients
@@ -241,7 +246,7 @@ def _for_shares(fleet: FleetView, case: PlacementRequest, part: ApplicationSteps
     )
     if not fleet.sources.isdisjoint(found):
         return {}
-    failing = last_resorts(fleet, application)
+    failing = failing_by_own_fault(fleet, application)
     return {
         name: count
         for name, count in found.items()

@@ -17,7 +17,7 @@ from failover.model.resources import Resources
 from failover.model.suspensions import why_not_adaptive
 from failover.model.values import replace, value_type
 from failover.planner.clients.delisted import delisted_clusters
-from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.needs import clients_in, need_of, outlook_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.lone_workloads import lone_workloads
 from failover.planner.moves.stuck import Stuck, describe_stuck, replicas_in, stuck_in
@@ -421,13 +421,19 @@ def candidates(
     return found
 
 
+def failing_by_own_fault(fleet: FleetView, application: Application) -> set[ClusterName]:
+    """The last resorts, without those that fail under a lost cluster's clients: more replicas are their remedy."""
+    failing = set(last_resorts(fleet, application))
+    return failing and failing - outlook_of(fleet, application).overloaded()
+
+
 def _last_resort_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
     """Return the clusters that get replicas last, because they fail the application's check.
 
     If there are any, clusters that no DNS name lists are included, so that they still rank lower: no client would go there. If
     a person overrides `failing-check`, a cluster that has clients gets its usual share of the replicas.
     """
-    last = set(last_resorts(fleet, application))
+    last = failing_by_own_fault(fleet, application)
     if last and FAILING_CHECK in fleet.request.overrides:
         last -= clients_in(fleet, application).shares({}).keys()
     if not last:

@@ -4,22 +4,26 @@ The borrower is the application with `onShortage: shed`. It takes free capacity 
 applications' capacity only up to its `ShedLimit`.
 
 For example, three full clusters run 4 replicas of `shop` each, at a utilisation of 75 %, and one is lost. Each of the
-others gets half of the clients, who need 1/2 * 12 * 0.75 = 4.5 replicas. So the limit is 5. If clients are then
-measured to fail there, the load was underestimated, and the limit rises to what the usual load takes: 1/2 * 12 = 6.
+others gets half of the clients, who need 1/2 * 12 * 0.75 = 4.5 replicas. So the limit is 5. If a tenth of the
+requests are then measured to fail there, the load was underestimated: 5 replicas carry nine tenths, so all need
+5 / 0.9 = 5.6, and the limit is 6. It never exceeds what the usual load takes, which is 1/2 * 12 = 6.
 """
 
 from collections.abc import Sequence
 from datetime import timedelta
+from fractions import Fraction
 from math import ceil
 
+from failover.model.checks import RECENT_FAILURE_S
 from failover.model.ids import ClusterName
 from failover.model.plan import ApplicationPlan
-from failover.model.policy import Application
+from failover.model.policy import Application, WorkloadRef
 from failover.model.values import replace
 from failover.planner.clients.estimate import Shares
 from failover.planner.clients.needs import clients_in, need_of, outlook_of
-from failover.planner.clients.replica_load import AFTER_OVERLOAD
-from failover.planner.clients.service import service_at
+from failover.planner.clients.outlook import Outlook
+from failover.planner.clients.replica_load import AFTER_OVERLOAD, ReplicaLoad
+from failover.planner.clients.service import Need, service_at
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest, ShedLimit
 
@@ -49,17 +53,23 @@ def with_shed_limits(
     is_zone_unread = not clients.known and any(name.zone not in fleet.zones for name in application.dns)
     if not is_zone_unread and not (clients.known and shares):
         return tuple(cases)
-    is_overloaded = bool(outlook.overloaded())
-    served = set[ClusterName]() if is_overloaded else _seen_to_serve(fleet, application, shares)
-    notes, limited = [LIMITED] if unlimited.sheds and not is_overloaded else [], []
+    present = _present_shares(fleet, application)
+    overloaded = {
+        cluster: present[cluster]
+        for cluster in outlook.overloaded()
+        if present.get(cluster, 0) > outlook.usual_shares.get(cluster, 0)
+        and _still_fails(fleet, application, cluster)
+    }
+    served = set[ClusterName]() if overloaded else _seen_to_serve(fleet, application, shares)
+    notes, limited = [LIMITED] if unlimited.sheds else [], []
     for case in cases:
         # A cluster serves nobody without its single writer, or without its count of a `replicas: each` workload.
         if case.single or case.each:
             limited.append(case)
             continue
         need = need_of(fleet, application, case.workload, case.loss.demand)
-        if is_overloaded:
-            need = replace(need, load=AFTER_OVERLOAD)
+        if overloaded:
+            need = replace(need, load=_load_shown_by(outlook, overloaded, case.workload.ref, need))
         elif need.load.collapses:
             # Collapsed replicas may fail the cluster's probe too, and then no later plan could add any there.
             need = replace(need, load=replace(need.load, utilisation=need.load.cautious_utilisation))
@@ -67,7 +77,7 @@ def with_shed_limits(
         arriving = {name: share * staying for name, share in shares.items()}
         service = service_at(clients, need, {}, arriving, floor=application.floor)
         if service.supply.pooled:
-            is_served = clients.known and served == shares.keys()
+            is_served = bool(served) and served >= _staying(fleet, application, shares)
             total = 0 if is_served else ceil(need.load.utilisation * service.supply.demand)
             limit = ShedLimit(total=max(total, case.loss.kept + _lacking_to_be_whole(case, shares)))
         else:
@@ -75,6 +85,51 @@ def with_shed_limits(
             limit = ShedLimit(by_cluster={name: max(count, case.least) for name, count in needed.items()})
         limited.append(replace(case, shed_limit=limit, notes=(*case.notes, *notes)))
     return tuple(limited)
+
+
+def _staying(fleet: FleetView, application: Application, shares: Shares) -> set[ClusterName]:
+    """The clusters that get clients after the plan. While the zone cannot be read, any that it may name."""
+    listed = {cluster for name in application.dns for cluster in name.clusters}
+    return set(shares) or listed - fleet.sources
+
+
+def _present_shares(fleet: FleetView, application: Application) -> Shares:
+    """Where clients go before the plan. The plan's view shows its suspended sources as published."""
+    suspensions = [
+        fleet.snapshot.suspensions[application.name, name] for name in fleet.suspended(application)
+    ]
+    outlook = outlook_of(fleet, application)
+    outlook = replace(outlook, clients=outlook.clients.observed)
+    return outlook.without([suspension.cluster for suspension in suspensions if not suspension.percent])
+
+
+def _still_fails(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    """Whether requests have failed since the replicas of the latest move became ready there."""
+    snapshot = fleet.snapshot
+    for move in snapshot.displacements:
+        has_added = any(
+            (step.application, step.cluster) == (application.name, cluster) and step.after > step.before
+            for step in move.plan.scales
+        )
+        if has_added and (snapshot.now.wall - move.finished_at).total_seconds() <= RECENT_FAILURE_S:
+            return False
+    failures = snapshot.services[application.name, cluster].failures
+    return any(failure.recent for failure in failures if failure.share)
+
+
+def _load_shown_by(outlook: Outlook, overloaded: Shares, ref: WorkloadRef, need: Need) -> ReplicaLoad:
+    """Solves the estimate for the utilisation. The ready replicas are at their limit with the requests that pass:
+
+    utilisation = ready / (demand * share * (1 - failing))
+
+    A collapse does not show how much was too much, so it counts as the highest utilisation.
+    """
+    carried = need.demand * sum(share * (1 - outlook.errors[name]) for name, share in overloaded.items())
+    if need.load.collapses or not need.follows_names or not carried:
+        return AFTER_OVERLOAD
+    ready = sum(outlook.ready.get((name, ref), 0) for name in overloaded)
+    utilisation = max(need.load.utilisation, ready / Fraction(carried))
+    return replace(AFTER_OVERLOAD, utilisation=min(Fraction(1), utilisation))
 
 
 def _lacking_to_be_whole(case: PlacementRequest, shares: Shares) -> int:
@@ -93,13 +148,11 @@ def _seen_to_serve(fleet: FleetView, application: Application, shares: Shares) -
             # If the move took over a suspension, the clients had left with that.
             earlier = snapshot.suspensions.get((name, source))
             moved_at.append(earlier.since if earlier and earlier.run == move.run else move.finished_at)
-    # The plan's view shows its suspended sources as published.
-    gone = [suspension.cluster for suspension in suspended if not suspension.percent]
-    if not moved_at or outlook_of(fleet, application).without(gone) != shares:
+    if not moved_at or _present_shares(fleet, application) != shares:
         return set()
     arrived_at = max(moved_at) + timedelta(seconds=longest_ttl_s(fleet, application))
     served = set()
-    for cluster in shares:
+    for cluster in _staying(fleet, application, shares):
         passed_mono = snapshot.served_mono.get((name, cluster))
         if passed_mono is not None and snapshot.now.wall_of(passed_mono) >= arrived_at:
             served.add(cluster)

@@ -7,7 +7,7 @@ registered in `PEOPLE`, in `people.py`. `home` and the plan's `sources` refer to
 
 from failover.lab.fakes.routed_name import RoutedName
 from failover.lab.simulation import trace
-from failover.lab.simulation.fleet import MAIN_WORKLOADS, STANDBY, ZONE
+from failover.lab.simulation.fleet import BOOKS, MAIN_WORKLOADS, STANDBY, ZONE
 from failover.lab.simulation.manifest_folder import SHOP
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.drills import DRILL_PREFIX
@@ -16,12 +16,12 @@ from failover.model.plan import RunKind
 from failover.model.records import RecordSet
 from failover.model.steps import ScaleStep
 
-from .adaptive import RETURN_S, returns_for_need
+from .adaptive import MEASURED_S, RETURN_S, returns_for_need
 from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun
 
 ROUNDING_S = 1e-6
 NEEDED_S = 0.1
-"""While clients fail elsewhere, automation fails back as it restores an address: once a probe has passed there."""
+"""While clients fail elsewhere, a failback may begin as an address is restored: once a probe has passed there."""
 
 
 class FailbackWhenStable(Oracle):
@@ -43,6 +43,8 @@ class FailbackWhenStable(Oracle):
         stable_s = self.world.policy.fleet.timing.stable_s
         if run.adapts:
             stable_s = NEEDED_S if returns_for_need(self.world, run) else RETURN_S
+        elif _relieves_clients(self.world, run):
+            stable_s = NEEDED_S
         for name in run.plan.sources:
             if 0 < self.world.outage_s(name) < self.world.policy.fleet.timing.evidence_max_age_s:
                 continue  # no verdict can tell yet, and clients move only behind ready replicas (I11)
@@ -67,6 +69,28 @@ class FailbackWhenStable(Oracle):
                 f"run {run.id} fails back to cluster {name} too early: only "
                 f"{event.at - since:.1f} s after the cluster began to serve",
             )
+
+
+def _relieves_clients(world: SimulatedWorld, run: TrackedRun) -> bool:
+    """Whether a person fails back only applications whose clients have just failed, or those of the replicas that they shed.
+
+    No writer may move.
+    """
+    if run.automatic or world.database is not None:
+        return False
+    if any(step.workload == BOOKS for step in run.plan.scales):
+        return False
+    others = sorted(world.clusters.keys() - set(run.plan.sources))
+    for part in run.plan.applications:
+        places = [(name, part.application) for name in others]
+        places += [(row.cluster, row.owner) for row in part.sheds]
+        have_failed = any(
+            world.was_failing_within(name, application, MEASURED_S) or world.blind_vantages(name)
+            for name, application in places
+        )
+        if part.left_out is None and not have_failed:
+            return False
+    return True
 
 
 class HomeInStages(Oracle):
