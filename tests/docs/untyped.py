@@ -115,8 +115,8 @@ RUN_IN_ANOTHER_FORM = {
         "make outages",
         "python -m tests.outages 07 --seed 2 --tell",
     ),
-    "It computes for many minutes. tests/simulation/test_saved_and_harmed.py runs it with a few seeds.": (
-        "failover simulate --seeds 990100001..990100200",
+    "It computes for many minutes. tests/cli/test_simulate.py runs it with a few seeds.": (
+        "failover simulate --seeds 990300001..990300200",
     ),
     "It computes for minutes. tests/disasters/test_disasters.py runs it with one story and a few random cases.": (
         "make disasters",

@@ -178,13 +178,15 @@ def test_errors_from_before_the_move_show_no_overload() -> None:
 
 
 def test_replicas_go_to_the_cluster_that_fails_under_the_moved_clients() -> None:
-    stage = full_fleet(room=12, more={"mode": Mode.AUTO, "together": False})
-    stage.room[WEST] = 8
+    shop = App((WEB,), more={"mode": Mode.AUTO, "together": False})
+    stage = Stage([shop], room={EAST: 8, NORTH: 8, WEST: 4}).start()
     stage.lose(EAST)
-    assert (replicas(stage, NORTH), replicas(stage, WEST)) == ((8, 4), (4, 4))
-    stage.room[WEST] = 12
-    stage.carry_out(evacuation(stage, services={(SHOP, WEST): FAILING}))
-    assert replicas(stage, WEST)[0] == 6
+    assert stage.table()[WEST][0] == 4
+    stage.room[WEST] = 8
+    made = evacuation(stage, services={(SHOP, WEST): FAILING})
+    stage.carry_out(made)
+    assert stage.table()[WEST][0] == 6
+    assert not any("last resort" in note for note in made.applications[0].notes)
 
 
 @pytest.mark.parametrize(("passed_after_s", "sheds_in"), [(1, {NORTH, WEST}), (3600, {NORTH})])

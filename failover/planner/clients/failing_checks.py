@@ -12,6 +12,7 @@ from failover.model.policy import Application
 from failover.model.reasons import FAILING_CHECK, Refusal
 from failover.model.steps import ObjectStep, ScaleStep
 from failover.model.values import replace
+from failover.planner.clients.needs import outlook_of
 from failover.planner.clients.usual_load import least_replicas
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import failing_clusters, failing_while_away, last_resorts
@@ -22,6 +23,12 @@ CHECKED_RUNS = (RunKind.DRAIN, RunKind.FAILBACK, RunKind.REBALANCE, RunKind.SYNC
 """The kinds of run that a failing check can block. The response to a loss cannot wait, and a deploy is how a failing check gets
 fixed.
 """
+
+
+def failing_by_own_fault(fleet: FleetView, application: Application) -> set[ClusterName]:
+    """The last resorts, without those that fail under a lost cluster's clients: more replicas are their remedy."""
+    failing = set(last_resorts(fleet, application))
+    return failing and failing - outlook_of(fleet, application).overloaded()
 
 
 def refuse_if_check_fails(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
@@ -140,10 +147,11 @@ def _missing_replicas(fleet: FleetView, part: ApplicationSteps) -> int:
 def _with_last_resort_notes(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """The part with a note for each remaining cluster that fails the application's check, or lacks its certificate."""
     application = fleet.policy.application(part.plan.application)
+    failing = failing_by_own_fault(fleet, application) - fleet.sources
     notes = tuple(
         f"cluster {name} is used only as a last resort, because it currently "
         f"cannot serve application {application.name}: {cause}"
         for name, cause in last_resorts(fleet, application).items()
-        if name not in fleet.sources
+        if name in failing
     )
     return replace(part, plan=replace(part.plan, notes=(*part.plan.notes, *notes))) if notes else part

@@ -12,6 +12,7 @@ from failover.model.inventory import WorkloadState
 from failover.model.plan import RunKind
 from failover.model.policy import PlacementRule, Strategy, TrafficOrder
 from failover.model.values import replace, value_type
+from failover.planner.clients.failing_checks import failing_by_own_fault
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import Need, replicas_for_shares, service, service_at
 from failover.planner.fleet_view import FleetView
@@ -19,7 +20,6 @@ from failover.planner.moves.losses import (
     Eligibility,
     PlacementRequest,
     candidates,
-    failing_by_own_fault,
     replica_requests,
 )
 from failover.planner.placement.adapter import JointPlacement

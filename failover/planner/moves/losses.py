@@ -17,7 +17,8 @@ from failover.model.resources import Resources
 from failover.model.suspensions import why_not_adaptive
 from failover.model.values import replace, value_type
 from failover.planner.clients.delisted import delisted_clusters
-from failover.planner.clients.needs import clients_in, need_of, outlook_of
+from failover.planner.clients.failing_checks import failing_by_own_fault
+from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.lone_workloads import lone_workloads
 from failover.planner.moves.stuck import Stuck, describe_stuck, replicas_in, stuck_in
@@ -28,7 +29,6 @@ from failover.planner.placement.eligibility import (
     drained_since_loss,
     failing_clusters,
     health_rank,
-    last_resorts,
 )
 from failover.planner.presence import Presence, presence_in
 from failover.planner.records.record_weights import standby_order
@@ -419,12 +419,6 @@ def candidates(
             state,
         )
     return found
-
-
-def failing_by_own_fault(fleet: FleetView, application: Application) -> set[ClusterName]:
-    """The last resorts, without those that fail under a lost cluster's clients: more replicas are their remedy."""
-    failing = set(last_resorts(fleet, application))
-    return failing and failing - outlook_of(fleet, application).overloaded()
 
 
 def _last_resort_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
