@@ -34,6 +34,7 @@ from failover.controller.runs.runner import Runner
 from failover.controller.schedule.calendar import Calendar
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
+from failover.controller.state.looks import Looks
 from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.starting import is_idle_standby
 from failover.controller.status.condition_watch import ConditionWatch
@@ -70,6 +71,7 @@ from failover.model.observation import ProbeDefinition, VantageReport
 from failover.model.packed_checks import PackedChecks
 from failover.model.policy import Policy
 from failover.model.ports import ReplicatedStore
+from failover.model.rechecks import Look
 from failover.model.time import Now
 from failover.status.document import Status
 from failover.supervision import cancel_and_wait, start_task
@@ -135,6 +137,8 @@ class Controller:
         self._blindness, self._objects = MonitoringGapWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), LossOutlook(context)
         self._history_rows = HistoryRows()
+        self._looks = Looks(context, self.pace.notes_every_s)
+        context.observed.on_sign = self._looks.note_sign
         self._baselines, store = BaselineKeeper(context), context.ports.store
         self._upkeep = StoreUpkeep(context, self.peers, store) if isinstance(store, StoreOnDisk) else None
 
@@ -159,6 +163,10 @@ class Controller:
     @property
     def packed_checks(self) -> tuple[PackedChecks, ...]:
         return self.in_force.probes.packed_checks
+
+    @property
+    def offered_looks(self) -> tuple[Look, ...]:
+        return self._looks.offered
 
     @property
     def acting(self) -> bool:
@@ -358,6 +366,8 @@ class Controller:
                 )
         context.checks.logs.distrust(context.health.cordoned.union(context.health.suspects))
         self._order_bursts(now)
+        self._looks.keep_up(self.inbox.seen)
+        self.vantage.look(self._looks.offered)
         try:
             await self._act(now)
         except (StoreError, Conflict) as error:
@@ -377,6 +387,8 @@ class Controller:
         )
         leader = None if self.acting else self.peers.leader_note()
         self.peers.bursts = self.bursts = leader.bursts if leader else context.checks.order_bursts()
+        for endpoint in context.checks.doubts.follow(self.bursts.targets if self.bursts else (), now.mono):
+            self._looks.order(*endpoint)
         self.vantage.burst(None if self.acting and self.decider.priority.delays_bursts else self.bursts)
 
     async def _act(self, now: Now) -> None:

@@ -107,7 +107,9 @@ class Host:
 def assemble(ports: Ports, policy: Policy, host: Host) -> Controller:
     """Build a controller with the given policy, without starting it."""
     context, pace, alone = _new_context(ports, policy), host.pace, host.alone
-    inbox = Inbox(CheckIntake(context).take, partial(excuse_new_name, context))
+    inbox = Inbox(
+        CheckIntake(context).take, lambda result: context.checks.interpret(excuse_new_name(context, result))
+    )
     service = ServiceRows(context)
     fitness = Fitness(context, host.listener_causes)
     peers = Peers(context, inbox, fitness, every_s=pace.notes_every_s, on_vote=host.on_observation)

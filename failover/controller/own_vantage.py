@@ -1,7 +1,7 @@
 """Runs the controller's built-in vantage: its probes, and the check of its own network against reference addresses."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from failover.controller.state.context import Context
 from failover.model.bursts import BurstOrder
@@ -9,6 +9,7 @@ from failover.model.ids import VantageName
 from failover.model.kept_connections import KeptOrder
 from failover.model.observation import Observation, ProbeDefinition, VantageReport
 from failover.model.policy import Policy, VantageEntry
+from failover.model.rechecks import Look
 from failover.probes.cadence import ProbeRunner
 from failover.probes.references import SelfCheck
 from failover.supervision import start_task
@@ -95,6 +96,10 @@ class OwnVantage:
     def burst(self, order: BurstOrder | None) -> None:
         if self._probing is not None:
             self._probing.burst(order)
+
+    def look(self, looks: Iterable[Look]) -> None:
+        if self._probing is not None:
+            self._probing.look(looks)
 
     def _restart_self_check(self, policy: Policy, mine: VantageEntry | None) -> None:
         """Start or restart the check of our own references if the policy changed it."""

@@ -70,7 +70,7 @@ class Series(Struct, frozen=True):
     def blocked(self) -> int:
         """The status with which the endpoint turned the newest probe away, or 0."""
         last = self.uncounted
-        return last.status if last is not None and last.status in BLOCKING_STATUSES else 0
+        return last.status if last and (last.challenged or last.status in BLOCKING_STATUSES) else 0
 
     def fresh(self, now_mono: float, timing: Timing) -> bool:
         """Is the latest counted probe recent enough to be evidence?"""

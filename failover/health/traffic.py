@@ -22,6 +22,8 @@ UNSETTLED_S = 900.0
 FADING_WITHIN_S, FADING_BELOW = 35.0, 0.8
 """A share this far below its recent peak may be the trace of errors that have ended, so no page begins."""
 OUTLIER_FACTOR = 2.0
+SPIKE_S, SCRAPE_S = 7.5, 30.0
+"""The longest spike that moves no clients, and the longest interval between scrapes for which that holds at a range of a minute."""
 
 
 @value_type
@@ -140,6 +142,7 @@ def finding_of(state: TrafficState, peers: Sequence[RequestRates], queries: Requ
         source=FindingSource.TRAFFIC,
         share=rates.share,
         outlier=bool(better),
+        agreed=bool(better) and (state.lasting or _exceeds_spike(rates, queries)),
         everywhere=everywhere,
     )
 
@@ -148,6 +151,14 @@ def describe_rates(rates: RequestRates) -> str:
     return (
         f"{rates.share:.1%} of requests fail ({rates.failed_per_s:.2f} of {rates.total_per_s:.2f} a second)"
     )
+
+
+def _exceeds_spike(rates: RequestRates, queries: RequestQueries) -> bool:
+    """Whether more requests have failed than a spike explains, which stays in a rate for its whole range.
+
+    The samples within a range of 60 s span at least 30 s. If all requests fail for 7.5 s of those, the share is 25 %.
+    """
+    return rates.share > SPIKE_S / max(queries.window_s - SCRAPE_S, queries.window_s / 2)
 
 
 def _is_fading(shares: Sequence[tuple[float, float]]) -> bool:

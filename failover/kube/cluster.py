@@ -73,6 +73,7 @@ from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
 from failover.model.reasons import if_rebuilt
+from failover.model.rechecks import WatchSign
 from failover.model.steps import ScaleField
 from failover.supervision import Report
 
@@ -152,11 +153,16 @@ class KubeCluster:
     # -- reading -------------------------------------------------------------------------------------------------------
 
     def follow(
-        self, workloads: Sequence[WorkloadRef], interval_s: float, tell: Callable[[str], None], report: Report
+        self,
+        workloads: Sequence[WorkloadRef],
+        interval_s: float,
+        tell: Callable[[str], None],
+        report: Report,
+        on_sign: Callable[[WatchSign], None] = lambda sign: None,
     ) -> Follower:
         """Switches to building inventories from watches instead of lists."""
         self.follower = self.follower or Follower(self._transport, self._reader, self._clock, tell, report)
-        self.follower.interval_s = interval_s
+        self.follower.interval_s, self.follower.on_sign = interval_s, on_sign
         self.follower.expect(workloads)
         return self.follower
 

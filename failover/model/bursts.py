@@ -22,6 +22,11 @@ class BurstOrder:
     slow_ms: float | None = None
 
 
+def endpoint_of(key: ProbeKey) -> tuple[str, str]:
+    """The cluster and the application of a probe, or of a check such as `shop.example.com@east`."""
+    return (key[0].rpartition("@")[2], key[1])
+
+
 def is_slow(latency_ms: float, slow_ms: float | None) -> bool:
     return slow_ms is not None and latency_ms > slow_ms
 
@@ -35,6 +40,6 @@ def sum_round(results: Iterable[ProbeResult], slow_ms: float | None) -> list[tup
     """One result of each kind, with its count. Passes come first, so that half a report never looks worse than the whole."""
     kinds: dict[object, list[ProbeResult]] = {}
     for one in sorted(results, key=lambda one: (not one.outcome.is_success, one.latency_ms)):
-        kind = (one.outcome, one.answer, one.certificate, is_slow(one.latency_ms, slow_ms))
+        kind = (one.outcome, one.status, one.answer, one.certificate, is_slow(one.latency_ms, slow_ms))
         kinds.setdefault(kind, []).append(one)
     return [(same[-1], len(same)) for same in kinds.values()]

@@ -112,7 +112,10 @@ class CheckFinding:
     outlier: bool = False
     """The same request does clearly better in another cluster."""
     agreed: bool = False
-    """An outlier by a failure that may move clients, which a quorum of vantages sees and no outside vantage contradicts."""
+    """An outlier by a failure that may move clients, which a quorum of vantages sees and no outside vantage contradicts.
+
+    For Prometheus: by more errors than a brief spike explains.
+    """
     everywhere: bool = False
     """It fails alike in all of several clusters. Neither this nor `outlier` is set until the comparison is clear."""
     passed_mono: float | None = None

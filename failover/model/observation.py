@@ -144,6 +144,14 @@ class ProbeDefinition:
     options: ProbeOptions | None = later(None)
     rechecked: bool = later(False)
     """The vantage rechecks a failure at once. Not part of the hash, which an older vantage computes without it."""
+    max_per_s: float = later(0.0)
+    """The application's `maxChecksPerSecond`, or 0. Not part of the hash either."""
+
+    @property
+    def requests(self) -> int:
+        """How many requests one probe sends. An inferred check stops at the first address that answers."""
+        paths = 1 + len(self.options.more_paths if self.options else ())
+        return 1 if self.inferred else paths * (1 + len(self.more_addresses))
 
     @property
     def has_secrets(self) -> bool:
@@ -156,8 +164,8 @@ class ProbeDefinition:
     @property
     def definition_hash(self) -> str:
         """A hash (16 hex digits) of everything that affects the result. Observations with another hash do not count."""
-        if self.rechecked:
-            return replace(self, rechecked=False).definition_hash
+        if self.rechecked or self.max_per_s:
+            return replace(self, rechecked=False, max_per_s=0.0).definition_hash
         # Each controller may keep the secrets in another folder.
         return digest(replace(self, options=self.options.with_files(file_name)) if self.options else self)[
             :16
@@ -230,6 +238,8 @@ class ProbeResult:
     """The endpoint's host name does not exist, although the vantage's other lookups work."""
     lacks_secret: bool = later(False)
     """One of the probe's secret files is missing or unusable, or the server has rejected it."""
+    challenged: bool = later(False)
+    """A firewall has answered in the application's place, with a challenge that only a browser can pass."""
 
 
 @value_type
@@ -270,6 +280,7 @@ class Observation:
     recheck: bool = later(False)
     """The result of one recheck. Signal and name are as for a burst."""
     lacks_secret: bool = later(False)
+    challenged: bool = later(False)
     kept: KeptCount | None = later(None)
     """Set for a request on a drill's keep-alive connection. `subject` then names the drilled cluster, wherever the request went."""
     awaits_certificate: bool = later(False)
@@ -278,6 +289,11 @@ class Observation:
     @property
     def id(self) -> str:
         return f"{self.vantage}/{self.boot_id}/{self.sequence}"
+
+    @property
+    def endpoint(self) -> tuple[str, str]:
+        """The cluster that the request went to, and the application or ""."""
+        return (self.subject.cluster or self.reached, self.subject.application or "")
 
     @property
     def report_field(self) -> str:

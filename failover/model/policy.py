@@ -432,6 +432,8 @@ class Application:
     """`resumeCronJobs: when-suspended`: a `once` CronJob stays even in a cluster that shows no sign of life."""
     checked: bool = later(True)
     """Whether vantages check that its clients are served."""
+    max_checks_per_s: float = later(0.0)
+    """The most requests a second that one vantage sends to it in one cluster; 0 for no cap."""
     metrics: RequestQueries | None = later(None)
     load: StatedLoad = later(StatedLoad())
     ignored_workloads: tuple[str, ...] = later(())

@@ -41,6 +41,7 @@ from failover.model.objects import (
 from failover.model.observation import ProbeDefinition, ProbeResult
 from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
+from failover.model.rechecks import WatchSign
 from failover.model.records import Quota, RecordSet, ServerAnswer, ZoneCapabilities, ZoneChange, ZoneState
 from failover.model.replication import MemberReport
 from failover.model.store_member import StoreMember
@@ -103,9 +104,10 @@ class Followable(Protocol):
         interval_s: float,
         tell: Callable[[str], None],
         report: Callable[[Exception], None],
+        on_sign: Callable[[WatchSign], None],
     ) -> InventoryFreshness:
-        """Start the watches. `tell` receives a sentence about changes that a watch has missed, and `report` receives unexpected
-        exceptions.
+        """Start the watches. `tell` receives a sentence about changes that a watch has missed, `report` unexpected exceptions, and
+        `on_sign` the reasons to check the cluster at once.
         """
         ...
 

@@ -10,7 +10,7 @@ _TOKEN = re.compile(
     rf"""{_STRING} | \#[^\n]* | \d[\w.]*
     | {_GROUPING} (?:\s*\([^)]*\))?
     | (?i:and|or|unless|bool|offset|atan2|inf|nan)\b(?!:)
-    | \w++ (?=\s*(?:\(|(?i:by|without)\b))
+    | (?P<function>\w++) (?=\s*(?:\(|(?i:by|without)\b))
     | \[ (?P<range>[^\]:]*+) [^\]]*+ \]
     | (?P<selector> [A-Za-z_:][\w:]* (?:\s*{_MATCHERS})? | {_MATCHERS})""",
     re.VERBOSE,
@@ -24,8 +24,17 @@ def selectors_in(query: str) -> tuple[str, ...]:
 
 def longest_range_s(query: str) -> float:
     """Returns 90 for `rate(requests[1m30s])`, and 0 for a query without a range."""
-    ranges = (re.findall(r"(\d+)(ms|[smhdwy]?)", token["range"] or "") for token in _TOKEN.finditer(query))
-    return max((sum(float(count) * _UNITS_S[unit] for count, unit in parts) for parts in ranges), default=0.0)
+    return max((range_s for _, range_s in measures_in(query)), default=0.0)
+
+
+def measures_in(query: str) -> frozenset[tuple[str, float]]:
+    """Each range in seconds, with the function before it: `("rate", 60)` for `sum(rate(requests[1m]))`."""
+    measures, function = set(), ""
+    for token in _TOKEN.finditer(query):
+        function = token["function"] or function
+        if parts := re.findall(r"(\d+)(ms|[smhdwy]?)", token["range"] or ""):
+            measures.add((function.lower(), sum(float(count) * _UNITS_S[unit] for count, unit in parts)))
+    return frozenset(measures)
 
 
 @lru_cache(maxsize=4096)

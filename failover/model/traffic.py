@@ -1,6 +1,29 @@
 """The requests of real clients as Prometheus counts them: whom to ask, the queries, and their results."""
 
-from failover.model.values import value_type
+from collections.abc import Callable
+from typing import Literal
+
+from failover.model.codec import later
+from failover.model.probe_options import ProbeOptions
+from failover.model.values import replace, value_type
+
+
+@value_type
+class CloudIdentity:
+    """Whose credentials a managed Prometheus gets. Without a file, those that the cloud's library finds by itself."""
+
+    provider: Literal["aws", "google"]
+    credentials_file: str = ""
+    region: str = ""
+    profile: str = ""
+
+    def may_be_sent_to(self, url: str) -> bool:
+        """Whoever gets the controller's own Google token can act as the controller. A signature is good for one request only."""
+        return (
+            self.provider == "aws"
+            or bool(self.credentials_file)
+            or url.startswith("https://monitoring.googleapis.com/")
+        )
 
 
 @value_type
@@ -16,9 +39,39 @@ class Prometheus:
     username: str = ""
     password_file: str = ""
     ca_file: str = ""
+    options: ProbeOptions | None = later(None)
+    """Headers and a client certificate, as for a probe."""
+    identity: CloudIdentity | None = later(None)
 
+    @property
+    def files(self) -> tuple[str, ...]:
+        """An unset path may be empty."""
+        cloud_file = self.identity.credentials_file if self.identity else ""
+        return (
+            self.token_file,
+            self.password_file,
+            self.ca_file,
+            cloud_file,
+            *(self.options.files if self.options else ()),
+        )
 
-PROMETHEUS_FILES = ("token_file", "password_file", "ca_file")
+    def with_files(self, move: Callable[[str], str]) -> "Prometheus":
+        """Returns the source with `move` applied to the path of each file."""
+
+        def moved(file: str) -> str:
+            return file and move(file)
+
+        identity = self.identity and replace(
+            self.identity, credentials_file=moved(self.identity.credentials_file)
+        )
+        return replace(
+            self,
+            token_file=moved(self.token_file),
+            password_file=moved(self.password_file),
+            ca_file=moved(self.ca_file),
+            options=self.options and self.options.with_files(move),
+            identity=identity,
+        )
 
 
 @value_type

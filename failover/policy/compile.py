@@ -39,7 +39,7 @@ from failover.model.policy import (
     VantageEntry,
     WorkloadRef,
 )
-from failover.model.probe_options import NO_OPTIONS, ProbeHeader, ProbeOptions
+from failover.model.probe_options import NO_OPTIONS
 from failover.model.records import SWITCHES, RecordType
 from failover.model.replicas import ReplicaMode
 from failover.model.schedule import JobKind, Schedule
@@ -284,13 +284,9 @@ def path_of(item: Parsed, text: str) -> str:
 
 def _probe(item: Parsed, probe: Probe) -> DataProbe:
     path, *more_paths = dict.fromkeys(probe.paths or [probe.path])
-    options = ProbeOptions(
+    options = replace(
+        probe.options(),
         more_paths=tuple(more_paths),
-        headers=tuple(
-            ProbeHeader(name=one.name, value=one.value, file=one.value_file) for one in probe.headers
-        ),
-        certificate_file=probe.client_cert_file,
-        key_file=probe.client_key_file or probe.client_cert_file,
         grpc_service=probe.service if probe.kind in GRPC_KINDS else None,
     )
     return DataProbe(
@@ -397,6 +393,7 @@ def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[Workloa
         cron_jobs_await_suspension=spec.resume_cron_jobs == "when-suspended",
         data_probe=_probe(item, spec.probe) if spec.probe is not None else None,
         checked=spec.check,
+        max_checks_per_s=spec.max_checks_per_second or 0.0,
         metrics=compile_metrics(spec.metrics) if spec.metrics is not None else None,
         load=compile_load(spec.load),
         failback_steps=tuple(spec.failback_steps),

@@ -18,7 +18,6 @@ from failover.model.objects import Manifest
 from failover.model.policy import DataProbe, Policy
 from failover.model.reasons import Problem
 from failover.model.text import one_line
-from failover.model.traffic import PROMETHEUS_FILES
 from failover.policy.bundle import Bundle, secrets_in
 from failover.policy.files import BYTES_MAX, FILES_MAX, SUFFIXES
 from failover.policy.loader import PROBLEMS_MAX, LoadResult, load_texts
@@ -132,7 +131,7 @@ def named_files(policy: Policy) -> Iterator[str]:
     yield from (file for one in policy.notifiers for file in (one.url_file, one.secret_file, one.ca_file))
     yield from (file for one in policy.databases for file in (one.credentials_file, one.ca_file))
     sources = (entry.prometheus for entry in policy.fleet.clusters if entry.prometheus is not None)
-    yield from (getattr(source, name) for source in sources for name in PROMETHEUS_FILES)
+    yield from (file for source in sources for file in source.files)
 
 
 def probe_secret_files(policy: Policy) -> Iterator[str]:
@@ -166,7 +165,8 @@ def with_files_in(policy: Policy, folder: Path) -> Policy:
         replace(
             one,
             access=moved(one.access, "kubeconfig"),
-            prometheus=moved(one.prometheus, *PROMETHEUS_FILES),
+            prometheus=one.prometheus
+            and one.prometheus.with_files(lambda file: str(folder / Path(file).name)),
             data_probe=moved_probe(one.data_probe),
         )
         for one in policy.fleet.clusters

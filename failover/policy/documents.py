@@ -376,6 +376,13 @@ class ApplicationSpec(Document):
         "(docs/guides/checks.md). With `false`, the application is shown as `unverified`, and failing requests "
         "do not page you. This setting does not disable the application's `probe`.",
     )
+    max_checks_per_second: float | None = Field(
+        None,
+        gt=0,
+        le=1000,
+        description="The most requests a second that one vantage sends to the application in one cluster. Set it below "
+        "your rate limit for each client address. Failures then take longer to prove. Default: no cap.",
+    )
     load: LoadDocument | None = Field(
         None,
         description="What the replicas carry. Without it, an autoscaler's measured CPU counts, or else a replica is "

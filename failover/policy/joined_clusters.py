@@ -115,17 +115,10 @@ def _cluster_document(item: Parsed) -> ClusterDocument:
     """Converts a Cluster document to an entry of the Fleet's tree, and makes its file paths absolute."""
     spec = item.document.spec
     access = spec.access.model_copy(update={"kubeconfig": path_of(item, spec.access.kubeconfig)})
-    files = {
-        name: path_of(item, getattr(spec.probe, name))
-        for name in ("ca_file", "client_cert_file", "client_key_file")
-    }
-    headers = [
-        one.model_copy(update={"value_file": path_of(item, one.value_file)}) for one in spec.probe.headers
-    ]
-    probe = spec.probe.model_copy(update={**files, "headers": headers})
+    probe = spec.probe.with_paths(lambda text: path_of(item, text))
     facts = {name: getattr(spec, name) for name in ClusterDocument.model_fields if name != "name"}
     if (source := spec.prometheus) is not None:
-        facts["prometheus"] = source.model_copy(update=source.files(lambda text: path_of(item, text)))
+        facts["prometheus"] = source.with_paths(lambda text: path_of(item, text))
     return ClusterDocument.model_construct(
         name=item.document.metadata.name, **facts | {"access": access, "probe": probe}
     )

@@ -27,6 +27,7 @@ GrantedField = Literal[
     "dns",
     "floor",
     "load",
+    "maxChecksPerSecond",
     "mode",
     "movesOnAfter",
     "onShortage",

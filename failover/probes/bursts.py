@@ -16,6 +16,7 @@ from failover.model.bursts import (
 )
 from failover.model.observation import ProbeDefinition, ProbeResult
 from failover.model.ports import Clock
+from failover.probes.rate_caps import RateCaps
 from failover.supervision import Report, start_task
 
 ORDER_VALID_S = 3.0
@@ -31,6 +32,8 @@ class BurstSender:
     send: Callable[[ProbeDefinition], Awaitable[ProbeResult]]
     emit: Callable[[ProbeDefinition, ProbeResult, int, float], None]
     report: Report
+    caps: RateCaps
+    is_rechecking: Callable[[ProbeKey], bool]
     _order: BurstOrder | None = None
     _valid_until: float = 0.0
     _tasks: dict[ProbeKey, asyncio.Task[None]] = field(default_factory=dict)
@@ -51,7 +54,8 @@ class BurstSender:
         """Reports only whole rounds. Time-outs end last, so part of a round would look too good."""
         while (order := self._order) and key in order.targets and (definition := self.listed(key)):
             began, request = self.clock.now().mono, as_check(definition)
-            if began > self._valid_until:
+            # Rechecks are quick already, and both together could trip a rate limit.
+            if began > self._valid_until or self.is_rechecking(key):
                 return
             results = await asyncio.gather(*(self._send_nth(request, one) for one in range(ROUND_PROBES)))
             for result, count in sum_round(results, order.slow_ms):
@@ -60,4 +64,5 @@ class BurstSender:
 
     async def _send_nth(self, request: ProbeDefinition, number: int) -> ProbeResult:
         await self.clock.sleep(number * ROUND_S / ROUND_PROBES)
+        await self.caps.wait_for_turn(request)
         return await self.send(request)

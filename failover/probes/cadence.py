@@ -25,12 +25,13 @@ from failover.model.observation import (
     Signal,
 )
 from failover.model.ports import Clock, Prober
-from failover.model.rechecks import OVERDUE_S
+from failover.model.rechecks import OVERDUE_S, Look
 from failover.model.text import one_line
 from failover.model.values import replace
 from failover.probes.bursts import BurstSender
 from failover.probes.classify import DETAIL_MAX
 from failover.probes.kept_client import ADDRESSES_TRIED, Dialer, KeptClient
+from failover.probes.rate_caps import RateCaps
 from failover.probes.rechecks import RecheckSender
 from failover.supervision import Report, log_task_error, start_task
 
@@ -140,6 +141,7 @@ class ProbeRunner:
         self._meter = meter
         self._quick: set[ProbeKey] = set()
         """The checks whose outcome has changed lately."""
+        self._caps = RateCaps(clock)
         self._bursts = BurstSender(
             clock=clock,
             listed=self._listed,
@@ -148,6 +150,8 @@ class ProbeRunner:
                 definition, "", result, began, burst=count
             ),
             report=report,
+            caps=self._caps,
+            is_rechecking=lambda key: self._rechecks.is_rechecking(key),
         )
         self._rechecks = RecheckSender(
             clock=clock,
@@ -157,8 +161,10 @@ class ProbeRunner:
                 definition, definition.definition_hash, result, started, recheck=True
             ),
             report=report,
+            caps=self._caps,
         )
-        self._has_rechecks = False
+        self._rechecked: dict[tuple[str, str], list[ProbeDefinition]] = {}
+        """By cluster and application: the requests that are rechecked."""
 
     def _listed(self, key: ProbeKey) -> ProbeDefinition | None:
         return self._series[key][0] if key in self._series else None
@@ -169,7 +175,10 @@ class ProbeRunner:
         if self._lag_task is None and self._meter:
             self._lag_task = start_task(self.lag.run, self._report, restart=True)
         wanted = {definition.key: definition for definition in definitions}
-        self._has_rechecks = any(one.rechecked for one in wanted.values())
+        self._rechecked = {}
+        for definition in wanted.values():
+            if definition.rechecked:
+                self._rechecked.setdefault(definition.subject.key, []).append(definition)
         for key, (definition, task) in list(self._series.items()):
             if wanted.get(key) != definition:
                 task.cancel()
@@ -204,6 +213,11 @@ class ProbeRunner:
         """Repeats the ordered probes quickly, for the next few seconds."""
         self._bursts.follow(order)
 
+    def look(self, looks: Iterable[Look]) -> None:
+        """Rechecks these endpoints now, unless it has done so for the same look."""
+        for look in looks:
+            self._rechecks.look(look, self._rechecked.get((look.cluster, look.application), ()))
+
     def stop(self) -> None:
         """Cancel every series."""
         self.keep(None)
@@ -232,7 +246,7 @@ class ProbeRunner:
                 async with self._turn:
                     await asyncio.sleep(0)  # an idle loop is back at once
             started = self._clock.now().mono
-            if self._has_rechecks and result.outcome.is_success:
+            if self._rechecked and result.outcome.is_success:
                 result = await self._send_and_recheck(definition, result.latency_ms / 1000)
             else:
                 result = await self._send(definition)
@@ -283,9 +297,13 @@ class ProbeRunner:
     async def _send(self, definition: ProbeDefinition) -> ProbeResult:
         started = self._clock.now().mono
         rounds = ROUNDS_INFERRED if definition.inferred else ROUNDS_BY_NAME if definition.by_name else 1
+        if not definition.by_name:
+            self._caps.count(definition, definition.subject.cluster)
         result = await _probe_with_timeout(
             partial(self._prober.probe, definition), rounds * definition.timeout_s
         )
+        if definition.by_name:
+            self._caps.count(definition, result.reached)
         if definition.signal.is_for_checks and (lag_s := self.lag.worst(started)):
             result = replace(result, latency_ms=max(0.0, result.latency_ms - 1000 * lag_s))
         return self._discount_if_lagging(definition, result, started)
@@ -361,6 +379,7 @@ class ProbeRunner:
                 status=result.status,
                 validity=result.validity,
                 lacks_secret=result.lacks_secret,
+                challenged=result.challenged,
                 leads_to=result.leads_to,
                 kept=kept,
                 burst=burst,

@@ -163,6 +163,7 @@ class CheckBuilder:
             interval_s=every_s,
             quickest_s=every_s,
             timeout_s=timing.timeout_s,
+            max_per_s=application.max_checks_per_s,
         )
 
 

@@ -6,10 +6,11 @@ import os
 import re
 import socket
 import ssl
+from collections.abc import Callable
 
 import aiohttp
 
-from failover.model.checks import Certificate
+from failover.model.checks import Answer, Certificate
 from failover.model.connections import why_tls_failed
 from failover.model.errors import LocalFault
 from failover.model.observation import BLOCKING_STATUSES, Outcome, ProbeDefinition, ProbeKind, ProbeResult
@@ -53,6 +54,8 @@ _OUTCOME_MESSAGES = {
     Outcome.WRONG_ANSWER: "the answer is not valid HTTP",
     Outcome.LOCAL: "the probe request could not be sent because of a local problem",
 }
+CHALLENGE_HEADERS = {"x-amzn-waf-action": "AWS WAF", "cf-mitigated": "Cloudflare"}
+"""A firewall sets such a header only when it answers by itself. AWS WAF's challenge has the status 202, and its CAPTCHA 405."""
 _PYTHON_ERROR = re.compile(r"(?:[A-Z]\w*Error|gaierror|InvalidURL)\b")
 _CERTIFICATE = re.compile(r"certificate verify failed: ([\w -]*\w)")
 _AT_CLUSTER = re.compile(r" at [\w.:-]+$")
@@ -174,6 +177,22 @@ def outcome_of_readyz(status: int, body: bytes) -> ProbeResult:
     elif status == 429:
         why = "the API server is rate-limiting requests"
     return ProbeResult(outcome=Outcome.LOCAL, detail=f"HTTP {status}: {why}")
+
+
+def outcome_of_challenge(
+    definition: ProbeDefinition, status: int, header: Callable[[str], object]
+) -> ProbeResult | None:
+    """The result if a firewall has answered with a challenge, which is neither a pass nor a failure. `header` looks one up."""
+    for name, firewall in CHALLENGE_HEADERS.items():
+        if header(name):
+            return ProbeResult(
+                outcome=Outcome.LOCAL,
+                answer=Answer.INCONCLUSIVE if definition.inferred else None,
+                detail=f"HTTP {status}{path_clause(definition)}, a challenge from {firewall}",
+                status=status,
+                challenged=True,
+            )
+    return None
 
 
 def outcome_of_response(definition: ProbeDefinition, status: int, location: str) -> ProbeResult:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from failover.model.errors import LocalFault
 from failover.model.observation import ProbeDefinition
-from failover.model.probe_options import file_name
+from failover.model.probe_options import ProbeOptions, file_name
 from failover.secret_files import read_header_value, read_private_file
 
 FindSecret = Callable[[str], Path]
@@ -44,19 +44,25 @@ def secrets_in(folder: Path | None) -> FindSecret:
 
 def read_credentials(definition: ProbeDefinition, find: FindSecret) -> LoadedProbeSecrets:
     """Raises LocalFault if a file is missing or unusable."""
-    if (options := definition.options) is None:
+    if definition.options is None:
         return ANONYMOUS
+    return read_secrets(definition.options, definition.ca_pem, find)
+
+
+def read_secrets(options: ProbeOptions, ca_pem: str, find: FindSecret = Path) -> LoadedProbeSecrets:
+    """For a probe, or for the queries to a Prometheus. Raises LocalFault."""
+    is_grpc = options.grpc_service is not None
     headers = tuple(
         (one.name, read_header_value(find(one.file)) if one.file else one.value) for one in options.headers
     )
     if not options.certificate_file:
-        tls = _context(definition.ca_pem, None, grpc=True) if definition.is_grpc else None
+        tls = _context(ca_pem, None, grpc=True) if is_grpc else None
         return LoadedProbeSecrets(headers=headers, tls=tls)
     certificate, key = find(options.certificate_file), find(options.key_file)
     pem = read_private_file(certificate, "client certificate", others_may_read=True)
     _require_valid(certificate, pem)
     version = hashlib.sha256(pem + read_private_file(key, "client key")).digest()
-    tls = _context(definition.ca_pem, (certificate, key, version), grpc=definition.is_grpc)
+    tls = _context(ca_pem, (certificate, key, version), grpc=is_grpc)
     return LoadedProbeSecrets(headers=headers, tls=tls)
 
 
@@ -85,7 +91,7 @@ def _context(ca_pem: str, client: tuple[Path, Path, bytes] | None, *, grpc: bool
         try:
             context.load_verify_locations(cadata=ca_pem)
         except ssl.SSLError:
-            raise LocalFault("the probe's CA bundle is not usable") from None
+            raise LocalFault("the CA bundle is not usable") from None
     else:
         context.load_default_certs()
     if grpc:

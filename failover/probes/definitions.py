@@ -73,7 +73,7 @@ def build_definitions(
                 elif own is not None and entry.name_endpoints:
                     own = _at_own_endpoint(own, application, entry)
                 if own is not None:
-                    found.append(own)
+                    found.append(replace(own, max_per_s=application.max_checks_per_s))
     rechecked = {
         (cluster, whose, Signal.DATA_PLANE.value)
         for one in policy.applications

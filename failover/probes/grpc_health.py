@@ -12,7 +12,7 @@ from h2.exceptions import H2Error
 
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.values import replace
-from failover.probes.classify import outcome_of_response
+from failover.probes.classify import outcome_of_challenge, outcome_of_response
 from failover.probes.credentials import LoadedProbeSecrets
 from failover.probes.inferred import LocalAddress, Streams, connect
 from failover.probes.request_limits import BODY_MAX, USER_AGENT
@@ -100,8 +100,15 @@ async def _exchange(connection: H2Connection, streams: Streams) -> tuple[dict[by
 
 def _classify(definition: ProbeDefinition, headers: dict[bytes, bytes], body: bytes) -> ProbeResult:
     status, code = headers.get(b":status", b""), headers.get(b"grpc-status", b"")
-    if len(status) == 3 and status.isdigit() and int(status) >= 300:
-        return outcome_of_response(definition, int(status), headers.get(b"location", b"").decode("latin-1"))
+    if len(status) == 3 and status.isdigit():
+        if challenge := outcome_of_challenge(
+            definition, int(status), lambda name: headers.get(name.encode())
+        ):
+            return challenge
+        if int(status) >= 300:
+            return outcome_of_response(
+                definition, int(status), headers.get(b"location", b"").decode("latin-1")
+            )
     if not code.isdigit() or len(code) > 2:
         return NOT_GRPC
     if code != b"0":

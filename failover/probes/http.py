@@ -1,8 +1,9 @@
 """Sends a probe's HTTP request, on a new connection or on a drill's keep-alive ("kept") connection."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import AbstractAsyncContextManager
+from typing import Any
 
 import aiohttp
 from aiohttp.connector import Connection
@@ -15,6 +16,7 @@ from failover.model.text import one_line
 from failover.model.values import replace
 from failover.probes.classify import (
     DETAIL_MAX,
+    outcome_of_challenge,
     outcome_of_missing_secret,
     outcome_of_probe_error,
     outcome_of_readyz,
@@ -24,24 +26,45 @@ from failover.probes.classify import (
 from failover.probes.credentials import ANONYMOUS, FindSecret, LoadedProbeSecrets, read_credentials
 from failover.probes.inferred import result_of_status, send_check
 from failover.probes.kept_client import Reply
-from failover.probes.request_limits import BODY_MAX, HEADER_MAX, USER_AGENT
+from failover.probes.request_limits import BODY_MAX, HEADER_MAX, TOO_MANY_INTERIM, USER_AGENT
 from failover.probes.tls import context_for, context_for_checks, expiring_certificate
 
 KEPT_BODY_MAX = 4 * 1024 * 1024
 """The body limit on a kept connection. It is high because the connection is reusable only if each response is read to its end."""
+STATUS_LINE_BYTES = len("HTTP/1.1 103 \r\n\r\n")
 KEPT_IDLE_S = 24 * 3600.0
 """Longer than any probe interval: only the server ends an idle connection."""
 REQUEST_ERRORS = (TimeoutError, aiohttp.ClientError, HttpProcessingError, OSError, EOFError, ValueError)
 
 
 class _Response(aiohttp.ClientResponse):
-    """Reads the certificate early, because aiohttp releases the connection of a short response at once."""
+    """Reads the certificate early, because aiohttp releases the connection of a short response at once.
+
+    It also limits the interim responses, such as 103 Early Hints, which aiohttp would skip without end.
+    """
 
     validity: Validity | None = None
 
     async def start(self, connection: Connection) -> aiohttp.ClientResponse:
         self.validity = expiring_certificate(connection.transport)
-        return await super().start(connection)
+        protocol: Any = connection.protocol
+        read_head, interim_bytes = protocol.read, 0
+
+        async def read_within_limit() -> Any:
+            nonlocal interim_bytes
+            message, payload = await read_head()
+            if message.code < 200:
+                interim_bytes += STATUS_LINE_BYTES + len(message.reason)
+                interim_bytes += sum(len(name) + len(value) for name, value in message.raw_headers)
+                if interim_bytes > BODY_MAX:
+                    raise HttpProcessingError(message=TOO_MANY_INTERIM)
+            return message, payload
+
+        protocol.read = read_within_limit
+        try:
+            return await super().start(connection)
+        finally:
+            del protocol.read
 
 
 class _NoCookies(aiohttp.DummyCookieJar):
@@ -95,8 +118,11 @@ async def read_bounded(response: aiohttp.ClientResponse, bytes_max: int = BODY_M
 
 
 def classify_response(
-    definition: ProbeDefinition, status: int, body: bytes, location: str = ""
+    definition: ProbeDefinition, status: int, body: bytes, headers: Mapping[str, str]
 ) -> ProbeResult:
+    location = headers.get("Location", "")
+    if challenge := outcome_of_challenge(definition, status, headers.get):
+        return challenge
     if definition.inferred:
         return result_of_status(definition, status, location)
     if definition.probe is ProbeKind.READYZ:
@@ -114,7 +140,7 @@ async def send_probe(
     """Raises one of `REQUEST_ERRORS`."""
     async with get(session, definition, credentials) as response:
         body = await read_bounded(response)
-    result = classify_response(definition, response.status, body, response.headers.get("Location", ""))
+    result = classify_response(definition, response.status, body, response.headers)
     assert isinstance(response, _Response)
     return replace(result, validity=response.validity) if response.validity else result
 
@@ -178,7 +204,7 @@ class KeptConnection:
         self._too_long = len(body) == KEPT_BODY_MAX
         if self._too_long:  # we have closed the connection ourselves, which a client would not
             return await self.send()
-        result = classify_response(self._request, response.status, body, response.headers.get("Location", ""))
+        result = classify_response(self._request, response.status, body, response.headers)
         return Reply(result=result, status=response.status)
 
     async def close(self) -> None:

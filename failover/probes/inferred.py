@@ -5,20 +5,19 @@ connections itself, because a standby cluster gets only a TLS handshake and no r
 """
 
 import asyncio
-import http.client
-import io
 import re
 import ssl
 import time
 from contextlib import suppress
+from email.parser import BytesHeaderParser
 
 from failover.model.checks import BY_HTTPS, Answer, Certificate
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.text import one_line
 from failover.model.values import replace
-from failover.probes.classify import DETAIL_MAX, NO_CERTIFICATE_ALERTS, outcome_of_error
+from failover.probes.classify import DETAIL_MAX, NO_CERTIFICATE_ALERTS, outcome_of_challenge, outcome_of_error
 from failover.probes.redirects import why_redirect_proves_nothing
-from failover.probes.request_limits import BODY_MAX, HEADER_MAX, USER_AGENT
+from failover.probes.request_limits import BODY_MAX, HEADER_MAX, TOO_MANY_INTERIM, USER_AGENT
 from failover.probes.tls import context_for_checks, expiring_certificate
 
 BODY_WAIT_S = 1.0
@@ -31,7 +30,7 @@ FATAL_CERTIFICATE_ERRORS = {
 }
 """Messages by OpenSSL's X509_V_ERR code. Other codes are inconclusive: clients may trust an authority that the vantage does not."""
 _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})")
-_ERRORS = (OSError, EOFError, ValueError, asyncio.LimitOverrunError, http.client.HTTPException)
+_ERRORS = (OSError, EOFError, ValueError, asyncio.LimitOverrunError)
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 LocalAddress = tuple[str, int] | None
 
@@ -138,16 +137,20 @@ async def _request(definition: ProbeDefinition, streams: Streams) -> ProbeResult
 
 
 async def _read_head(definition: ProbeDefinition, reader: asyncio.StreamReader) -> ProbeResult:
-    """Skips interim responses, such as 103 Early Hints."""
-    while True:
+    """Skips interim responses, such as 103 Early Hints. They count towards the limit on the answer's size."""
+    interim_bytes = 0
+    while interim_bytes <= BODY_MAX:
         if (begin := await reader.readexactly(len("HTTP/"))) != b"HTTP/":
             return _inconclusive("the answer is not HTTP")
         line, _, rest = (begin + await reader.readuntil(b"\r\n\r\n")).partition(b"\r\n")
         if (found := _STATUS_LINE.match(line)) is None:
             return _inconclusive("the answer is not HTTP")
         if (status := int(found[1])) >= 200:
-            location = http.client.parse_headers(io.BytesIO(rest))["Location"] if status // 100 == 3 else ""
-            return result_of_status(definition, status, location or "")
+            headers = BytesHeaderParser().parsebytes(rest)
+            challenge = outcome_of_challenge(definition, status, headers.get)
+            return challenge or result_of_status(definition, status, str(headers.get("Location", "")))
+        interim_bytes += len(line) + len(rest)
+    return _inconclusive(TOO_MANY_INTERIM)
 
 
 def _result_of_error(error: BaseException) -> ProbeResult:

@@ -218,7 +218,7 @@ def _worst_path(requests: Sequence[ProbeDefinition], results: Sequence[ProbeResu
     pairs = [pair for pair in zip(requests, results, strict=True) if not pair[1].outcome.is_success]
     if not pairs:
         return max(results, key=lambda one: one.latency_ms)
-    request, result = max(pairs, key=lambda pair: pair[1].outcome.counts_as_failure)
+    request, result = max(pairs, key=lambda pair: (pair[1].outcome.counts_as_failure, pair[1].challenged))
     if result.outcome in (Outcome.TIMEOUT, Outcome.RESET) and len(pairs) < len(results):
         return replace(result, detail=one_line(result.detail + path_clause(request), DETAIL_MAX))
     return result

@@ -1,15 +1,26 @@
 """Sends one vantage's rechecks, within its limit. They overlap, so that a silent endpoint costs only one timeout."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections import deque
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from functools import partial
 
 from failover.model.bursts import ProbeKey, as_check
 from failover.model.observation import ProbeDefinition, ProbeResult
 from failover.model.ports import Clock
-from failover.model.rechecks import RECHECK_EVERY_S, RECHECKED_MAX, RECHECKS, rechecked_after
+from failover.model.rechecks import (
+    QUICK_RECHECKS,
+    RECHECK_EVERY_S,
+    RECHECKED_MAX,
+    RECHECKS,
+    Look,
+    rechecked_after,
+)
+from failover.probes.rate_caps import RateCaps
 from failover.supervision import Report, start_task
+
+LOOKS_REMEMBERED = 512
 
 
 @dataclass(slots=True, kw_only=True)
@@ -21,18 +32,32 @@ class RecheckSender:
     send: Callable[[ProbeDefinition], Awaitable[ProbeResult]]
     emit: Callable[[ProbeDefinition, ProbeResult, float], None]
     report: Report
+    caps: RateCaps
     _left: dict[ProbeKey, int] = field(default_factory=dict)
+    _quick_left: dict[ProbeKey, int] = field(default_factory=dict)
+    _obeyed: deque[str] = field(default_factory=lambda: deque(maxlen=LOOKS_REMEMBERED))
     _tasks: set[asyncio.Task[None]] = field(default_factory=set)
 
-    def begin(self, failed: ProbeDefinition) -> None:
+    def begin(self, failed: ProbeDefinition, quick: int = 0) -> None:
+        """`quick`: how many of the first rechecks go at twice the rate. Rechecks that are under way keep their rate."""
         for key in rechecked_after(failed):
             if (definition := self.listed(key)) is None or not definition.rechecked:
                 continue
             if key not in self._left:
                 if sum(bool(one[1]) == bool(key[1]) for one in self._left) >= RECHECKED_MAX:
                     continue
+                self._quick_left[key] = quick
                 self._start(self._run, definition)
-            self._left[key] = RECHECKS
+            self._left[key] = RECHECKS + self._quick_left[key] // 2
+
+    def look(self, look: Look, definitions: Iterable[ProbeDefinition]) -> None:
+        if look.id not in self._obeyed:
+            self._obeyed.append(look.id)
+            for definition in definitions:
+                self.begin(definition, QUICK_RECHECKS)
+
+    def is_rechecking(self, key: ProbeKey) -> bool:
+        return bool(self._left.get(key))
 
     def stop(self) -> None:
         for task in self._tasks:
@@ -48,10 +73,12 @@ class RecheckSender:
         try:
             while self._left[key] and self.listed(key) == definition:
                 self._left[key] -= 1
+                await self.caps.wait_for_turn(definition)
                 self._start(self._recheck, definition)
-                await self.clock.sleep(RECHECK_EVERY_S)
+                is_quick, self._quick_left[key] = self._quick_left[key] > 0, max(0, self._quick_left[key] - 1)
+                await self.clock.sleep(RECHECK_EVERY_S / 2 if is_quick else RECHECK_EVERY_S)
         finally:
-            del self._left[key]
+            del self._left[key], self._quick_left[key]
 
     async def _recheck(self, definition: ProbeDefinition) -> None:
         started = self.clock.now().mono

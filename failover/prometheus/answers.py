@@ -40,7 +40,9 @@ def _rows(answer: Any) -> list[Any]:
 def error_of(status: int, body: bytes, secrets: Iterable[str]) -> TargetError:
     """The error for any other status. Only a complaint about the query is quoted, and without the secrets."""
     if status in (401, 403):
-        return LocalFault(f"Prometheus refuses access (HTTP {status}): check `tokenFile` or `passwordFile`")
+        return LocalFault(
+            f"Prometheus refuses access (HTTP {status}): check the credentials in `prometheus`, and any tenant header in its `headers`"
+        )
     if 300 <= status < 400:
         return LocalFault(f"Prometheus redirects (HTTP {status}), which is never followed: check `url`")
     try:

@@ -422,6 +422,7 @@ TABLE: Mapping[str, ConditionKind] = {
     ),
     "certificate": _blind_spot(WARN, "a certificate must be renewed"),
     "application-certificate": _blind_spot(WARN, "the certificate of {subjects} expires soon"),
+    "checks-challenged": _blind_spot(WARN, "a firewall challenges the checks of {subjects}"),
     "vantage-lacks-secret": _blind_spot(WARN, "vantage {subjects} lacks a valid secret for a probe"),
     "vantage-twice": _blind_spot(WARN, "two processes report as vantage {subjects}"),
     "cluster-twice": _blind_spot(WARN, "two processes send heartbeats under the same name, {subjects}"),

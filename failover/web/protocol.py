@@ -11,6 +11,7 @@ from failover.model.codec import later
 from failover.model.kept_connections import KeptOrder
 from failover.model.observation import ProbeDefinition, Reference
 from failover.model.packed_checks import PackedChecks
+from failover.model.rechecks import Look
 
 REPORT_BYTES_MAX = 1024 * 1024
 OBSERVATIONS_PER_REPORT_MAX = 500
@@ -82,3 +83,5 @@ class ReportReceipt:
     """The current version of `ProbeList.kept`. A vantage that has another version fetches the list at once."""
     bursts: BurstOrder | None = later(None)
     """The probes to repeat now. Only the leader sends it, and only to a vantage that sends `CHECKS_HEADER`."""
+    looks: tuple[Look, ...] = later(())
+    """The endpoints to recheck at once. Every controller sends its own, to the same vantages."""

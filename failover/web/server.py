@@ -24,6 +24,7 @@ from failover.model.kept_connections import KeptOrder
 from failover.model.observation import ProbeDefinition, VantageReport
 from failover.model.packed_checks import PackedChecks
 from failover.model.policy import Policy, VantageEntry
+from failover.model.rechecks import Look
 from failover.web.bounded_listener import BoundedListener, mark_authenticated
 from failover.web.clocks import clock_offset, format_offset, is_skewed
 from failover.web.protocol import (
@@ -72,6 +73,8 @@ class ControllerLike(Protocol):
     def kept(self) -> KeptOrder | None: ...
     @property
     def bursts(self) -> BurstOrder | None: ...
+    @property
+    def offered_looks(self) -> tuple[Look, ...]: ...
     @property
     def acting(self) -> bool: ...
     @property
@@ -197,6 +200,7 @@ async def _handle_report(request: web.Request) -> web.Response:
             journal_mark=controller.journal_mark,
             kept=order.version if (order := controller.kept) else "",
             bursts=controller.bursts if controller.acting and CHECKS_HEADER in request.headers else None,
+            looks=controller.offered_looks if CHECKS_HEADER in request.headers else (),
         )
 
     return web.json_response(to_plain(await request.app[SHARES].run(f"vantage/{entry.name}", answer)))

@@ -267,8 +267,10 @@ class Vantage:
             self._log_if_changed(link, "")
             self._learn_head(receipt.journal_head, receipt.journal_mark)
             link.acted_mono = last_posted if receipt.acting else float("-inf")
-            if receipt.acting and self._runner is not None:
-                self._runner.burst(receipt.bursts)
+            if self._runner is not None:
+                self._runner.look(receipt.looks)
+                if receipt.acting:
+                    self._runner.burst(receipt.bursts)
             if link.listed is None or (receipt.generation, receipt.acting, receipt.kept) != (
                 link.listed.generation,
                 link.listed.acting,

@@ -51,7 +51,7 @@ class FakeConnection:
         status = 200 if self.fleet.replicas(WEB)[self.cluster][1] else 404 if self.failed else 503
         self.failed += status != 200
         self.ended = self.fleet.clock.now().mono - self.opened_mono >= self.fleet.age_max_s
-        return Reply(result=classify_response(self.request, status, b""), status=status)
+        return Reply(result=classify_response(self.request, status, b"", {}), status=status)
 
     async def close(self) -> None:
         self.ended = True

@@ -154,6 +154,9 @@ class FakeFleet:
             self._bursts = order
             for runner in self._vantages:
                 runner.burst(order)
+        for controller in self._receivers_of_reports():
+            for runner in self._vantages:
+                runner.look(controller.offered_looks)
 
     def _prober(self, vantage: str) -> FakeProber:
         dice = self.random if self.policy.measures_clients else random.Random(vantage)

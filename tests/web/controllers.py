@@ -27,6 +27,7 @@ from failover.model.observation import (
 )
 from failover.model.packed_checks import PackedChecks
 from failover.model.policy import Policy, VantageEntry
+from failover.model.rechecks import Look
 from failover.model.time import Now
 from failover.model.timing import Timing
 from failover.web.bounded_listener import BoundedListener
@@ -77,6 +78,7 @@ class SmallController:
     by_name: tuple[ProbeDefinition, ...] = ()
     packed_checks: tuple[PackedChecks, ...] = ()
     bursts: BurstOrder | None = None
+    offered_looks: tuple[Look, ...] = ()
     kept: KeptOrder | None = None
     acting: bool = True
     journal_head: int = 7

@@ -24,6 +24,8 @@ from failover.model.errors import StoreDoubt, StoreError, StoreUnavailable
 from failover.model.store_member import LEFT_BEHIND
 
 TRY_EVERY_S = 1.0
+TRY_UNLED_EVERY_S = 0.2
+"""While another controller holds the lease but has fallen silent, so that it is taken as soon as it ends."""
 READ_FENCES_S = 3.0
 WARM_S = 3.0
 """A standby controller that followed the store this recently has current verdicts, and skips the warm-up on becoming leader."""
@@ -62,7 +64,8 @@ class Election:
                 left = ports.shared_store is not None and ports.shared_store.has_left
                 self.notifications.unled = "" if led and not left else str(error)
                 self.notifications.store_unavailable = isinstance(error, StoreUnavailable)
-            await ports.clock.sleep(TRY_EVERY_S)
+            is_lease_orphaned = context.leadership.held_by_another and not self.knows_leader()
+            await ports.clock.sleep(TRY_UNLED_EVERY_S if is_lease_orphaned else TRY_EVERY_S)
 
     def knows_leader(self) -> bool:
         """Whether this controller leads, or knows of a leader from a peer's note, a vantage, or a lease on the same disk."""

@@ -6,13 +6,15 @@ An application's `duty` is its `CheckScope`: the clusters that should serve it n
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from itertools import islice
+from math import inf
 
 from failover.health.checks.application import NOT_READ_YET, ApplicationChecks
+from failover.health.checks.burst_doubts import BurstDoubts
 from failover.health.checks.interpretation import PASS_STRENGTHS
 from failover.health.checks.turns import BurstTurns
 from failover.health.checks.vantage_places import VantagePlaces
 from failover.health.endpoints.fleet import EndpointLogs
-from failover.model.bursts import BurstOrder
+from failover.model.bursts import BurstOrder, ProbeKey, endpoint_of
 from failover.model.checks import Certificate, CheckFinding, CheckScope, CheckScopes
 from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeResult
@@ -37,7 +39,7 @@ class Checks:
         self._turns = BurstTurns()
         self._slow_ms: float | None = None
         self._started: dict[Subject, float] = {}
-        self.logs = EndpointLogs()
+        self.logs, self.doubts = EndpointLogs(), BurstDoubts()
         self.lossy: dict[ClusterName, CheckFinding] = {}
         self.changes = 0
 
@@ -81,7 +83,17 @@ class Checks:
     def _of(self, application: ApplicationName) -> ApplicationChecks:
         return self._applications.get(application) or ApplicationChecks()
 
+    def interpret(self, observation: Observation) -> Observation:
+        """The result, or no evidence if a burst may have caused its failure."""
+        if observation.subject.application not in self._applications or observation.kept:
+            return observation
+        passed_mono = self.logs.passed_mono(observation.endpoint) if observation.status else -inf
+        return self.doubts.interpret(observation, self._mono(), passed_mono)
+
     def take(self, observation: Observation, at_mono: float, *, counts: bool) -> bool | None:
+        # A round without its doubted errors would look too good.
+        if observation.burst and self.doubts.is_paused(observation.endpoint, self._mono()):
+            return None
         known = self._of(name := ApplicationName(observation.subject.application or ""))
         before, meaning = known.changes, known.take(observation, at_mono, counts=counts)
         if known.changes != before:
@@ -134,8 +146,13 @@ class Checks:
         """Chooses the probes that the vantages should repeat now."""
         now = self._mono()
         self._suspects = {name for name in self._suspects if self._of(name).is_suspect}
-        targets = self._turns.choose(self._suspects, lambda name: self._of(name).burst_targets(now), now)
+        targets = self._turns.choose(self._suspects, self._burst_targets, now)
         return BurstOrder(targets=targets, slow_ms=self._slow_ms) if targets else None
+
+    def _burst_targets(self, application: ApplicationName) -> list[ProbeKey]:
+        now = self._mono()
+        wanted = self._of(application).burst_targets(now)
+        return [target for target in wanted if not self.doubts.is_paused(endpoint_of(target), now)]
 
     # -- findings ------------------------------------------------------------------------------------------------------
 
@@ -148,6 +165,17 @@ class Checks:
 
     def finding(self, application: ApplicationName, cluster: ClusterName) -> CheckFinding:
         return self._of(application).finding(cluster, self._mono())
+
+    def is_misled(self, application: ApplicationName, verdict: Verdict | None) -> bool:
+        """Whether a down verdict comes from vantages in lossy regions, which miss three probes in a row by chance."""
+        if (
+            verdict is None
+            or not verdict.kind.no_longer_serves
+            or verdict.confirmed
+            or verdict.data_confirmed
+        ):
+            return False
+        return self._of(application).is_spared(verdict.subject.cluster)
 
     def passing_since(self, application: ApplicationName, cluster: ClusterName) -> float | None:
         return self._of(application).passing_since(cluster, self._mono())

@@ -31,6 +31,7 @@ from failover.model.observation import ProbeKind, ProbeResult
 from failover.model.policy import Application, FenceMode, Policy, WorkloadRef
 from failover.model.ports import Followable, InventoryFreshness
 from failover.model.reasons import if_rebuilt
+from failover.model.rechecks import WatchSign
 from failover.model.records import OwnedName, ServerAnswer, ZoneState
 from failover.model.values import replace, value_type
 from failover.policy.selection import FleetListings
@@ -144,6 +145,7 @@ class ObservedFleet:
         self.former = FormerClusters()
         self.once_cron_jobs: Callable[[ClusterName], Iterable[ObjectRef]] = lambda cluster: ()
         self.on_lost_changes: Callable[[str], None] = lambda sentence: None
+        self.on_sign: Callable[[ClusterName, WatchSign], None] = lambda cluster, sign: None
         self.on_defect: Callable[[Exception], None] = lambda error: None
         self.after_refresh: Callable[[Policy, Sequence[ClusterName]], Awaitable[None]] | None = None
         """Gets the clusters that `refresh_all` has asked, before that returns."""
@@ -202,7 +204,11 @@ class ObservedFleet:
         ):
             return None
         return cluster.follow(
-            workloads_at(policy, name), timing.inventory_interval_s, self.on_lost_changes, self.on_defect
+            workloads_at(policy, name),
+            timing.inventory_interval_s,
+            self.on_lost_changes,
+            self.on_defect,
+            partial(self.on_sign, name),
         )
 
     async def _watch_cluster(

@@ -217,7 +217,7 @@ class Services:
                 has_clients=cluster in published
                 if published is not None
                 else cluster in serving and not self._is_down(name, cluster),
-                cluster_verdict=judgement.of_cluster(cluster),
+                cluster_verdict=self._believed(name, judgement.of_cluster(cluster)),
                 verdict=self._verdict(name, cluster),
                 through_dns=through_dns.get(cluster),
                 traffic=self._from.traffic.finding(name, cluster),
@@ -236,7 +236,10 @@ class Services:
         """Probes from before a standby's start say nothing about the clients that it has got since."""
         verdict = self._from.judgement.of(Subject(cluster=cluster, application=name))
         outdated = verdict and self._from.checks.predates_start(verdict) and cluster in self.published(name)
-        return None if outdated else verdict
+        return None if outdated else self._believed(name, verdict)
+
+    def _believed(self, name: ApplicationName, verdict: Verdict | None) -> Verdict | None:
+        return None if self._from.checks.is_misled(name, verdict) else verdict
 
     def _adaptive(self) -> frozenset[ApplicationName]:
         if self._adaptive_in[0] is not (policy := self._from.policy):

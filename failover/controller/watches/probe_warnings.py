@@ -1,4 +1,4 @@
-"""Warns of what probes notice before any client fails: a certificate that expires soon, or a vantage without a probe's secret."""
+"""Warns of what probes notice before any client fails: a certificate that expires soon, a missing secret, a firewall."""
 
 from collections.abc import Iterator
 from datetime import UTC, datetime
@@ -23,7 +23,9 @@ class ProbeWarnings:
         self._latest: dict[tuple[VantageName, Subject, str], tuple[float, Observation]] = {}
 
     def take(self, observation: Observation, now_mono: float) -> None:
-        warns = observation.lacks_secret or (observation.validity and observation.subject.application)
+        warns = observation.lacks_secret or (
+            observation.subject.application and (observation.validity or observation.challenged)
+        )
         # Bursts, rechecks and kept connections end, so no later result would clear their warning.
         if not (warns or self._latest) or observation.burst or observation.recheck or observation.kept:
             return
@@ -36,7 +38,7 @@ class ProbeWarnings:
             del self._latest[key]
 
     def causes(self, policy: Policy, now_mono: float) -> Iterator[Cause]:
-        """Yields one cause for each application with an expiring certificate, and one for each vantage that lacks a secret."""
+        """Yields one cause for each application with an expiring certificate or a challenge, and one for each vantage that lacks a secret."""
         if not self._latest:
             return
         applications = {None, *(one.name for one in policy.applications)}
@@ -48,13 +50,30 @@ class ProbeWarnings:
             if one.subject.application in applications and one.subject.cluster in clusters
         }
         expiring, lacking = dict[str, list[Observation]](), dict[str, list[Observation]]()
+        challenged = dict[str, list[Observation]]()
         for _, one in self._latest.values():
             if one.lacks_secret:
                 lacking.setdefault(one.vantage, []).append(one)
-            else:
+                continue
+            if one.challenged:
+                challenged.setdefault(one.subject.application or "", []).append(one)
+            if one.validity:
                 expiring.setdefault(one.subject.application or "", []).append(one)
         yield from (_expiry_cause(*item) for item in sorted(expiring.items()))
         yield from (_secret_cause(*item) for item in sorted(lacking.items()))
+        yield from (_challenge_cause(*item) for item in sorted(challenged.items()))
+
+
+def _challenge_cause(application: str, seen: list[Observation]) -> Cause:
+    clusters = join_abbreviated(sorted({observation.subject.cluster for observation in seen} - {""}))
+    detail = min(observation.detail for observation in seen)
+    return Cause(
+        code="checks-challenged",
+        subject=application,
+        sentence=f"a firewall answers the checks of {application} {f'in {clusters}' if clusters else 'at its DNS name'}, "
+        f"so they prove nothing ({detail})",
+        remedy="Let the vantages' addresses through. If a rate rule is the cause, set the Application's `maxChecksPerSecond`.",
+    )
 
 
 def _expiry_cause(application: str, seen: list[Observation]) -> Cause:

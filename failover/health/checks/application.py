@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from failover.health.checks.comparison import Comparison
 from failover.health.checks.interpretation import CheckResult, cause_of
+from failover.health.checks.lossy_pair import LossyPairWatch
 from failover.health.checks.passes import NO_CLUSTER, CheckKey, Passes
 from failover.health.checks.samples import REQUESTS_KEPT, CheckSample
 from failover.health.checks.sent import SentChecks, check_key, max_age_s
@@ -58,6 +59,7 @@ class ApplicationChecks:
         """By host and vantage."""
         self._paged_hosts: set[str] = set()
         """The hosts whose `GET /` beside a probe has failed in one cluster for long enough to page, and still fails somewhere."""
+        self._lossy = LossyPairWatch()
         self._uncovered: dict[CheckKey, tuple[float, str]] = {}
         self.follow(NOT_READ_YET, (), vantages=VANTAGES_MIN, slow_ms=None)
 
@@ -204,6 +206,8 @@ class ApplicationChecks:
             if direct in self._series:
                 self._series[direct].note_failure(sample)
                 self._track(direct, self._series[direct])
+        if not (key.by_name or key.beside_probe):
+            self.changes += self._lossy.follow(key.host, self._suspects, self.places, sample.at_mono)
         if sample.passed and (was_failing or self._failing):
             self._end_failures_by_name(
                 key.cluster, sample.at_mono, recovered=was_failing and not (series.failing or key.by_name)
@@ -286,7 +290,7 @@ class ApplicationChecks:
                 for cluster, one in series.comparisons.items()
                 if cluster in passing
             )
-            if series.wants_burst(now_mono, compared=compared):
+            if series.wants_burst(now_mono, compared=compared and not self._lossy.needs_requests(key)):
                 wanted.append(key)
                 if not compared and series.tally.failed >= FAILURES_MIN:
                     wanted.append(
@@ -327,11 +331,17 @@ class ApplicationChecks:
                 sentence=self.duty.unchecked or "this cluster is not expected to serve the application now",
             )
         found = list(self._direct_findings(cluster, now_mono))
+        if self._lossy.explains(cluster) and (worst := worst_of(found)):
+            return self._lossy.correct(cluster, worst)
         if self._failing:
             found += [one for at, one in self.failures_by_name(now_mono) if at == cluster]
         if len(found) == 1:
             return found[0]
         return worst_of(found) or CheckFinding(state=ServiceState.UNVERIFIED, sentence=NO_CHECK)
+
+    def is_spared(self, cluster: ClusterName) -> bool:
+        """Whether requests to this cluster are known to fail only in the networks of the vantages that send them."""
+        return self._lossy.spares(cluster)
 
     def failing(self, now_mono: float) -> Iterator[tuple[ClusterName, CheckFinding]]:
         """The clusters whose `finding` is failing."""
@@ -375,7 +385,7 @@ class ApplicationChecks:
             has_spread = key.host in self._paged_hosts and found.cause is not FailureCause.NOT_FOUND
             if not key.beside_probe or has_spread or any(not one.failing for one in better):
                 group = {**peers, cluster: series}
-                everywhere = bool(peers) and _fail_alike(group)
+                everywhere = bool(peers) and _fail_alike(group) and not self._lossy.needs_requests(key)
                 agreed = (
                     bool(better)
                     and (not key.host or found.cause in PLAIN_FAILURES)
@@ -396,6 +406,7 @@ class ApplicationChecks:
             if (
                 series.failing
                 and key.by_name
+                and not (series.loses_requests and self._lossy.spares(key.cluster))
                 and any(
                     now_mono <= (one.cached_until if key.cluster in lost else one.heard_until)
                     for (host, _), one in self._led_to.items()

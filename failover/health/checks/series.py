@@ -178,6 +178,17 @@ class CheckSeries:
         }
         return len(failed) > 1 and vantage not in failed
 
+    @property
+    def loses_requests(self) -> bool:
+        """Whether it fails because some requests get no answer, as on a lossy network."""
+        return self.failing and self._failure.cause is FailureCause.NO_ANSWER and bool(self.tally.passed)
+
+    def tallies_by_vantage(self) -> dict[str, RequestTally]:
+        tallies: dict[str, RequestTally] = {}
+        for sample in self._samples:
+            tallies[sample.vantage] = tallies.get(sample.vantage, RequestTally()).plus(sample.tally)
+        return tallies
+
     def note_failure(self, sample: CheckSample) -> None:
         """Makes the check suspect, unless the sample's vantage is known to fail alone."""
         if sample.vantage == self._bad_path[0] and sample.at_mono - self._bad_path[1] <= BAD_PATH_S:

@@ -44,11 +44,17 @@ def exceeds_background(tally: RequestTally) -> bool:
 
 def clearly_worse(one: RequestTally, other: RequestTally) -> bool:
     """Whether `one` fails over twice as often, and the two-proportion z-test rules out chance."""
-    if not other.among or one.share <= WORSE_TIMES * other.share:
-        return False
-    pooled = one.plus(other).share
-    deviation = math.sqrt(pooled * (1 - pooled) * (1 / one.among + 1 / other.among))
-    return one.share - other.share >= WORSE_DEVIATIONS * deviation
+    return one.share > WORSE_TIMES * other.share and deviations_between(one, other) >= WORSE_DEVIATIONS
+
+
+def deviations_between(worse: RequestTally, better: RequestTally) -> float:
+    """By how many standard errors the first share exceeds the second; 0 if there is nothing to compare."""
+    pooled = worse.plus(better).share
+    if not (worse.among and better.among and 0 < pooled < 1):
+        return 0.0
+    return (worse.share - better.share) / math.sqrt(
+        pooled * (1 - pooled) * (1 / worse.among + 1 / better.among)
+    )
 
 
 @lru_cache(maxsize=4096)

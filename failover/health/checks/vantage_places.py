@@ -14,6 +14,8 @@ class VantagePlaces:
 
     quorum: int = 1
     inside: Mapping[ClusterName, frozenset[str]] = field(default_factory=dict)
+    region_of_vantage: Mapping[str, str] = field(default_factory=dict)
+    region_of_cluster: Mapping[ClusterName, str] = field(default_factory=dict)
 
     @staticmethod
     def of(fleet: Fleet) -> "VantagePlaces":
@@ -22,7 +24,12 @@ class VantagePlaces:
             for entry in fleet.clusters
             if len(fleet.outside_vantages(entry.region)) >= fleet.quorum
         }
-        return VantagePlaces(quorum=fleet.quorum, inside=inside)
+        return VantagePlaces(
+            quorum=fleet.quorum,
+            inside=inside,
+            region_of_vantage={vantage.name: vantage.region for vantage in fleet.vantages},
+            region_of_cluster=fleet.region_of,
+        )
 
     def is_inside(self, vantage: str, cluster: ClusterName) -> bool:
         return vantage in self.inside.get(cluster, ())

@@ -79,6 +79,11 @@ class EndpointLogs:
         elif len(log.vantages[observation.vantage].relapsed_at) >= RELAPSES_MIN:
             self._relapsing.add(key[1])
 
+    def note_emptied(self, key: EndpointKey, at_mono: float) -> None:
+        """Notes that the last ready replica of one of the application's workloads has failed there."""
+        for log in self._of(key):
+            log.emptied_mono = at_mono
+
     def find_flapping(
         self, since_mono: float, now_mono: float, is_expected: Callable[[ApplicationName, ClusterName], bool]
     ) -> None:

@@ -15,18 +15,24 @@ REMEMBERED_S = 600.0
 LOSSY_RELAPSES = 5
 DEAD_FAILURES, DEAD_AFTER_S = 5, 3.0
 """Each vantage of a quorum must see this many failures in a row, over this time in all."""
+EMPTIED_DEAD_AFTER_S, EMPTIED_VALID_S = 1.0, 10.0
+"""The first time is enough if Kubernetes has reported, within the second, that the last ready replica failed."""
 FAILURES_PER_RELAPSE, FAILURES_MAX = 3, 20
 """Where passes and failures have just alternated, a streak may be chance and must be longer."""
 
 
 @value_type
 class DeadEndpoint:
-    """`since_mono`: the first failure. `agreed_mono`: when the quorum was complete. `until_mono`: when its evidence is too old."""
+    """`since_mono`: the first failure. `agreed_mono`: when the quorum was complete. `until_mono`: when its evidence is too old.
+
+    `is_emptied`: its last ready replica has failed too.
+    """
 
     since_mono: float
     agreed_mono: float
     until_mono: float
     observations: tuple[Evidence, ...]
+    is_emptied: bool = False
 
 
 @dataclass(slots=True)
@@ -74,6 +80,7 @@ class EndpointLog:
     vantages: dict[VantageName, VantageLog] = field(default_factory=dict)
     passed_mono: float = -inf
     revived_mono: float = -inf
+    emptied_mono: float = -inf
     dead: DeadEndpoint | None = None
     _failed_mono: float = -inf
     _relapses: int = 0
@@ -143,13 +150,17 @@ class EndpointLog:
             for one in self.vantages.values()
             if one.failure and one.failure.measured_mono >= oldest and self._is_long(one.streak, timing)
         ]
-        if len(witnesses) < quorum or now_mono - (since := min(at for at, _ in witnesses)) < DEAD_AFTER_S:
+        # A later pass shows that something else serves, or that the replica is back.
+        is_emptied = self.emptied_mono > max(self.passed_mono, now_mono - EMPTIED_VALID_S)
+        needed_s = EMPTIED_DEAD_AFTER_S if is_emptied else DEAD_AFTER_S
+        if len(witnesses) < quorum or now_mono - (since := min(at for at, _ in witnesses)) < needed_s:
             return None
         return DeadEndpoint(
             since_mono=since,
             agreed_mono=self.dead.agreed_mono if self.dead and self.dead.until_mono >= oldest else now_mono,
             until_mono=sorted(one.measured_mono for _, one in witnesses)[-quorum] + timing.evidence_max_age_s,
             observations=tuple(one for _, one in witnesses),
+            is_emptied=is_emptied,
         )
 
     def _is_long(self, streak: tuple[float, ...], timing: Timing) -> bool:

@@ -83,7 +83,7 @@ def failures_in(seen: PlaceEvidence) -> Iterator[FailureEvidence]:
         yield rule.outlier(failed_requests(shared, Strength.MEASURED))
     if seen.traffic is not None and seen.traffic.state is ServiceState.FAILING:
         found = failed_requests(seen.traffic, Strength.MEASURED)
-        yield rule.outlier(found) if rule and found.outlier and found.recent else found
+        yield rule.outlier(found) if rule and seen.traffic.agreed and found.recent else found
     if seen.shortage is not None:
         ready, needed = seen.shortage
         yield FailureEvidence(

@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 from failover.health.endpoints.fleet import EndpointLogs
-from failover.health.endpoints.log import DeadEndpoint
+from failover.health.endpoints.log import EMPTIED_DEAD_AFTER_S, DeadEndpoint
 from failover.model.checks import CheckFinding
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.service import FailureCause, FailureEvidence, Strength
@@ -46,9 +46,10 @@ class SuspensionRule:
             dead is not None and self._has_held(dead.agreed_mono)
         )
         since = dead.since_mono if dead else found.since_mono or self.now
-        return replace(
-            found, suspends=proven and any(self._is_better(one, whose, since) for one in self.peers)
-        )
+        # A cluster without ready replicas serves nobody, so its clients lose nothing if the fault spreads.
+        spread_s = EMPTIED_DEAD_AFTER_S if dead and dead.is_emptied else SPREAD_S
+        has_better_peer = any(self._is_better(peer, whose, since, spread_s) for peer in self.peers)
+        return replace(found, suspends=proven and has_better_peer)
 
     def outlier(self, found: FailureEvidence) -> FailureEvidence:
         since = self.now if found.since_mono is None else found.since_mono
@@ -80,15 +81,17 @@ class SuspensionRule:
     def _has_held(self, since: float) -> bool:
         return self.now - since >= self.timing.suspend_after_s
 
-    def _is_better(self, peer: ClusterName, whose: str, since: float) -> bool:
-        passes = self._passes_after(peer, whose, since) or self._passes_after(peer, self.application, since)
+    def _is_better(self, peer: ClusterName, whose: str, since: float, spread_s: float) -> bool:
+        passes = any(self._passes_after(peer, name, since, spread_s) for name in (whose, self.application))
         return (
             passes and not self.logs.dead((peer, whose), self.now) and not self._has_just_revived(peer, since)
         )
 
-    def _passes_after(self, cluster: ClusterName, whose: str, since: float) -> bool:
+    def _passes_after(
+        self, cluster: ClusterName, whose: str, since: float, spread_s: float = SPREAD_S
+    ) -> bool:
         return self.logs.passed_mono((cluster, whose)) > max(
-            since + SPREAD_S, self.now - self.timing.evidence_max_age_s
+            since + spread_s, self.now - self.timing.evidence_max_age_s
         )
 
     def _has_just_revived(self, peer: ClusterName, since: float) -> bool:

@@ -23,6 +23,7 @@ from failover.model.errors import LocalFault, TargetError, Throttled, Unavailabl
 from failover.model.inventory import missing_permission
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
+from failover.model.rechecks import WatchSign
 from failover.model.time import exponential_backoff_s
 from failover.supervision import Report, cancel_and_wait, start_task
 
@@ -71,11 +72,10 @@ class Follower:
     ) -> None:
         self._target, self._clock, self._tell, self._random = transport.target, clock, tell, SystemRandom()
         self.interval_s = float(WATCH_S)
+        self.on_sign: Callable[[WatchSign], None] = lambda sign: None
         self._workloads: frozenset[WorkloadRef] = frozenset()
         self.nodes = Stream(transport, reader, clock, NodeTable, self._wake_waiters)
-        self.pods = Stream(
-            transport, reader, clock, lambda: PodTable(self._target, self._workloads), self._wake_waiters
-        )
+        self.pods = Stream(transport, reader, clock, self._new_pod_table, self._wake_waiters)
         self._streams: tuple[Stream[Any], ...] = (self.nodes, self.pods)
         self._uid, self._unwatched = "", ""
         self._wanted_mono, self._failures, self._was_read = NEVER, 0, False
@@ -86,6 +86,9 @@ class Follower:
         self._news, self._hurry = asyncio.Event(), asyncio.Event()
         self._report = report
         self._task = start_task(self._run, report, restart=True)
+
+    def _new_pod_table(self) -> PodTable:
+        return PodTable(self._target, self._workloads, lambda sign: self.on_sign(sign))
 
     @property
     def proven_mono(self) -> float:
@@ -281,6 +284,8 @@ class Follower:
         except (Throttled, LocalFault, TooManyPods):
             raise
         except TargetError:
+            if not self._failures and not any(self._misses.values()):
+                self.on_sign(WatchSign())
             if length_s == SHORT_WATCH_S:
                 await self.nodes.ask()  # tells a cut watch from a cluster that does not answer
         finally:

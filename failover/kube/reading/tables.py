@@ -4,7 +4,8 @@ They keep only the fields that planning needs. A list request fills a table, and
 not fail the table: `odd()` returns a warning for each.
 """
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from sys import intern
 from typing import Any, ClassVar, Protocol, TypeVar
 from urllib.parse import quote
@@ -19,6 +20,7 @@ from failover.kube.reading.shapes import Node, ObjectIdentity, PlacedPod, Pod, P
 from failover.kube.workloads.pods import Replica, ReplicaReader
 from failover.model.errors import Unavailable
 from failover.model.policy import WorkloadRef
+from failover.model.rechecks import WatchSign
 from failover.model.resources import CPU, MEMORY, PODS, Resources
 
 T = TypeVar("T")
@@ -100,7 +102,8 @@ class PodTable:
     """Holds each pod's node and resource requests, and their totals per node. Pods of the given `workloads` are kept in more
     detail.
 
-    A terminating pod counts until it is gone. `put` raises TooManyPods.
+    A terminating pod counts until it is gone. `put` raises TooManyPods. `on_sign` hears when a workload loses one of its last
+    two ready replicas.
     """
 
     kind: ClassVar[str] = "pods"
@@ -109,8 +112,14 @@ class PodTable:
     )
     decoder = PageDecoder(Pod)
 
-    def __init__(self, cluster: str, workloads: Iterable[WorkloadRef]) -> None:
-        self._cluster, self.reading = cluster, ReplicaReader(workloads)
+    def __init__(
+        self,
+        cluster: str,
+        workloads: Iterable[WorkloadRef],
+        on_sign: Callable[[WatchSign], None] = lambda sign: None,
+    ) -> None:
+        self._cluster, self.reading, self._on_sign = cluster, ReplicaReader(workloads), on_sign
+        self._ready = Counter[WorkloadRef]()
         self._pods: dict[Hashable, tuple[str, PodRequests]] = {}
         self._replicas: dict[Hashable, Replica] = {}
         self._odd: dict[Hashable, str] = {}
@@ -119,6 +128,18 @@ class PodTable:
 
     def put(self, item: Pod | MalformedObject, *, gone: bool = False) -> None:
         key = _key(_identity(item) if isinstance(item, MalformedObject) else item.metadata)
+        before = self._replicas.get(key)
+        self._replace(key, item, gone=gone)
+        if (after := self._replicas.get(key)) is not None and after.is_ready:
+            self._ready[after.workload] += 1
+        if before is not None and before.is_ready:
+            self._ready[before.workload] -= 1
+            left = self._ready[before.workload]
+            if left <= 1 and not (after and after.is_ready):
+                has_failed = after is not None and after.waits is not None
+                self._on_sign(WatchSign(workload=before.workload, last_one_failed=has_failed and not left))
+
+    def _replace(self, key: Hashable, item: Pod | MalformedObject, *, gone: bool) -> None:
         if (old := self._pods.pop(key, None)) is not None:
             self._count(*old, -1)
             self._replicas.pop(key, None)

@@ -73,6 +73,10 @@ class Replica(Struct, frozen=True, gc=False):
     since: float | None = None
     scheduled: float | None = None
 
+    @property
+    def is_ready(self) -> bool:
+        return self.told and self.waits is None
+
 
 class ReplicaReader:
     """Makes a Replica of each pod of some workloads. Equal templates are kept once."""

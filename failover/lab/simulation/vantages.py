@@ -23,7 +23,7 @@ from failover.model.observation import (
     VantageReport,
 )
 from failover.model.policy import Policy
-from failover.model.rechecks import RECHECKS, rechecked_after
+from failover.model.rechecks import RECHECKS, Look, rechecked_after
 from failover.model.values import replace
 
 from . import trace
@@ -122,6 +122,7 @@ class Probing:
         self._round_ends: dict[ProbeKey, float] = {}
         self._rechecked: dict[ProbeKey, ProbeDefinition] = {}
         self._rechecks_left: dict[ProbeKey, int] = {}
+        self._obeyed: set[str] = set()
         self._passed: dict[ProbeKey, bool] = {}
         self._pull_at = world.mono
         self._pull_probe_list()
@@ -213,6 +214,15 @@ class Probing:
             )
             heapq.heappush(self._sent, item._replace(by_name=one, recheck=True))
 
+    def _look(self, looks: tuple[Look, ...]) -> None:
+        """Begin the rechecks that a controller asks for in its answer to a report."""
+        for look in looks:
+            if look.id not in self._obeyed:
+                self._obeyed.add(look.id)
+                for definition in self._rechecked.values():
+                    if definition.subject.key == (look.cluster, look.application):
+                        self._rechecks_left |= dict.fromkeys(rechecked_after(definition), RECHECKS)
+
     def _burst(self, now: float) -> None:
         """Begin a round of each burst that the leader orders. All requests of a round see the world as it is now."""
         leader = self._world.probe_list_source
@@ -298,6 +308,7 @@ class Probing:
                 journal_mark=mark,
             ).with_observations(observations)
             controller.receive(report)
+            self._look(controller.offered_looks)
             if controller.policy.generation != self._generation:
                 self._pull_at = now  # the answer to a report says so
             if controller.journal_head > head:

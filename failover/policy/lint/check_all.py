@@ -26,7 +26,7 @@ from failover.policy.lint.health_checks import check_route53_health_checks
 from failover.policy.lint.known_names import KnownNames
 from failover.policy.lint.metrics import check_metrics
 from failover.policy.lint.notifiers import check_notifiers
-from failover.policy.lint.probes import check_secret_names
+from failover.policy.lint.probes import check_rate_caps, check_secret_names
 from failover.policy.lint.schedules import check_schedule
 from failover.policy.lint.teams import check_teams
 from failover.policy.lint.users import check_users
@@ -77,6 +77,7 @@ def check_all(
             known = replace(known, index=None, fences={})
         else:
             yield from check_metrics(fleet, applications, known)
+            yield from check_rate_caps(fleet, applications)
     yield from check_zones(zones)
     yield from check_applications(applications, known)
     yield from check_names_without_zone(applications, known)
