@@ -40,6 +40,7 @@ from .servers.tiers import (
     KUBERNETES,
     LMDB,
     LONG_TIERS,
+    NGINX,
     OBSERVERS,
     OLDER_KUBERNETES,
     OTHERS,
@@ -50,6 +51,7 @@ from .servers.tiers import (
     REQUIRE,
     TIERS,
     Tier,
+    find_nginx,
     servers_required,
 )
 from .suites import Suite, suite_of
@@ -71,6 +73,7 @@ TIER_OF_FIXTURE = {
     "kubectl": KUBECTL,
     "renderers": RENDERERS,
     "promtool": PROMTOOL,
+    "nginx": NGINX,
     "alertmanager_tier": ALERTMANAGER,
     "chromium_tier": CHROMIUM,
     "axe_tier": AXE,
@@ -173,6 +176,12 @@ def bind_tier() -> None:
 @pytest.fixture(scope="session")
 def patroni_tier() -> None:
     require_tier(PATRONI)
+
+
+@pytest.fixture(scope="session")
+def nginx() -> str:
+    require_tier(NGINX)
+    return str(find_nginx())
 
 
 @pytest.fixture(scope="session")

@@ -152,6 +152,7 @@ SLOWEST = (
     "health/test_detection_time.py",
     "health/test_intermittent.py",
     "image/test_check.py",
+    "outages/test_lossy_regions.py",
     "outages/test_outages.py",
     "paging/test_drills.py",
     "paging/test_incidents.py",

@@ -45,6 +45,17 @@ def test_errors_that_only_linger_in_the_range_do_not_last(window_s: int, spell_s
     assert (seen, state.since_mono) == (lasts, None)
 
 
+@pytest.mark.parametrize(
+    ("share", "seen_for_s", "moves"), [(0.11, 45, False), (0.2, 50, False), (0.11, 70, True), (0.3, 0, True)]
+)
+def test_a_spike_moves_no_clients(share: float, seen_for_s: int, moves: bool) -> None:
+    state = TrafficState()
+    for now in range(0, seen_for_s + 1, 5):
+        state = after_reading(state, rates(share), QUERIES, now)
+    finding = finding_of(state, [rates(0)], QUERIES)
+    assert (finding.outlier, finding.agreed) == (True, moves)
+
+
 def test_a_failure_survives_a_lost_answer_but_does_not_become_lasting_without_data() -> None:
     state = after_reading(after_reading(TrafficState(), rates(0.3), QUERIES, 0), rates(0.3), QUERIES, 50)
     state = after_reading(state, NoData(reason="down"), QUERIES, 70)

@@ -21,6 +21,7 @@ from failover.kube.workloads.objects import list_path, object_path
 from failover.lab.free_ports import free_ports
 from failover.model.errors import OutcomeUnknown, TargetError
 from failover.model.policy import WorkloadRef
+from failover.model.rechecks import WatchSign
 from tests.kube.between import Between, between
 from tests.kube.places import WEB, open_with, the_lab
 from tests.servers.kubernetes.controlplane import ControlPlane, running
@@ -136,9 +137,12 @@ async def proven(kept: follower.Follower) -> None:
 
 async def a_cut_watch_goes_on_from_its_version(way: Between, kept: follower.Follower) -> None:
     await proven(kept)
+    signs: list[WatchSign] = []
+    kept.on_sign = signs.append
     cut_at = await for_one(way, "watch", "cut")
     await proven(kept)
     await proven(kept)
+    assert WatchSign() in signs
     assert next(kind for at, kind, _ in way.asked if at > cut_at and kind != "read") == "watch"
     assert all(int(query["resourceVersion"]) > 0 for _, kind, query in way.asked if kind == "watch")
 

@@ -12,6 +12,7 @@ from failover.kube.reading.tables import PodTable
 from failover.kube.workloads.pods import MESSAGE_CHARS_MAX, PodSummaries, plain
 from failover.model.inventory import WaitCause, WaitingReplicas
 from failover.model.policy import WorkloadRef
+from failover.model.rechecks import WatchSign
 from failover.model.time import Now
 
 WEB = WorkloadRef(object_kind="Deployment", namespace="shop", name="web")
@@ -183,3 +184,18 @@ def test_a_pod_that_waits_for_its_volumes_names_the_secrets_and_config_maps_that
     before["spec"]["volumes"] = after["spec"]["volumes"] = volumes
     assert waiting(before)[0].message.endswith("mount Secret keys, ConfigMap settings")
     assert (waiting(before)[0].cause, waiting(after)[0].message) == (WaitCause.STARTING, "")
+
+
+READY = (condition("PodScheduled", "True"), condition("Ready", "True"))
+
+
+@pytest.mark.parametrize("is_rollout", [False, True])
+def test_the_loss_of_the_last_ready_replicas_is_a_sign(is_rollout: bool) -> None:
+    signs: list[WatchSign] = []
+    table = PodTable("c", [WEB], signs.append)
+    lost = {"deletionTimestamp": AGO_90_S} if is_rollout else {}
+    events = [pod(*READY, name=name) for name in "abcc"]
+    events += [pod(*(READY if is_rollout else NOT_READY), name=name, **lost) for name in "abcc"]
+    for item in PageDecoder(Pod).decode(json.dumps({"items": events}).encode()).items:
+        table.put(item)
+    assert signs == [WatchSign(workload=WEB), WatchSign(workload=WEB, last_one_failed=not is_rollout)]

@@ -128,3 +128,42 @@ def test_a_team_can_neither_set_nor_drop_the_queries(tmp_path: Path, monkeypatch
         assert "team.fields" not in problem
     with pytest.raises(PolicyError, match="fields"):
         platform(tmp_path, {"fields": ["metrics"]})
+
+
+@pytest.mark.parametrize(
+    ("failed", "total", "word"),
+    [
+        ("rate(errors[1m])", "increase(requests[1m])", "`increase` over 60 s"),
+        ("irate(errors[1m])", "rate(requests[1m])", "`irate`"),
+        ("rate(errors[1m])", "rate(requests[2m])", "over 120 s"),
+        ("increase(errors[1m])", "increase(requests[1m])", "not those of a second"),
+        ("rate(errors[60s]) or rate(aborts[1m])", "rate (requests[1m])", ""),
+        ("shop:errors:rate1m", "rate(requests[1m])", ""),
+    ],
+)
+def test_queries_that_measure_different_things_get_a_warning(
+    tmp_path: Path, failed: str, total: str, word: str
+) -> None:
+    write_policy(tmp_path, SHARED, failedRequests=f"sum by (cluster) ({failed})", allRequests=f"sum({total})")
+    warnings = [
+        str(warning)
+        for warning in load(tmp_path).warnings
+        if "metrics" in str(warning).partition("shop.yaml")[2]
+    ]
+    assert [word in warning for warning in warnings] == [True] * bool(word), warnings
+
+
+@pytest.mark.parametrize(("cap", "is_refused"), [(0.5, True), (2, False)])
+def test_a_cap_must_leave_room_for_the_regular_requests(tmp_path: Path, cap: float, is_refused: bool) -> None:
+    file = write_policy(tmp_path, SHARED) / "shop.yaml"
+    shop = yaml.safe_load(file.read_text())
+    shop["spec"] |= {
+        "maxChecksPerSecond": cap,
+        "probe": {"serverName": "shop.example.test", "paths": ["/", "/cart"]},
+    }
+    file.write_text(yaml.safe_dump(shop))
+    if is_refused:
+        with pytest.raises(PolicyError, match=r"must be above 0\.9"):
+            load(tmp_path)
+    else:
+        assert load(tmp_path).policy.applications[0].max_checks_per_s == cap

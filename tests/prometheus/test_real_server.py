@@ -23,8 +23,32 @@ from tests.servers.prometheus import running_prometheus
 
 SERIES = {
     "Traefik": 'traefik_service_requests_total{cluster="%s",service="shop-web-80@kubernetes",code="%d"}',
-    "ingress-nginx": 'nginx_ingress_controller_requests{cluster="%s",namespace="shop",ingress="web",status="%d"}',
+    "ingress-nginx": 'nginx_ingress_controller_requests{cluster="%s",namespace="ingress-nginx",exported_namespace="shop",ingress="web",status="%d"}',
     "Istio": 'istio_requests_total{cluster="%s",reporter="source",destination_service="web.shop.svc.cluster.local",response_code="%d"}',
+}
+OTHER_FAILURES = {
+    "Traefik": 'traefik_service_requests_total{cluster="other",service="traefik-metrics",exported_service="shop-web-80@kubernetes",%s}',
+    "ingress-nginx": 'nginx_ingress_controller_requests{cluster="other",exported_namespace="shop",ingress="web",%s}',
+    "Istio": 'istio_requests_total{cluster="other",reporter="source",destination_service="web.shop.svc.cluster.local",%s}',
+}
+"""As the charts' ServiceMonitors label them."""
+OTHER_RATES = {
+    "Traefik": {
+        'code="499"': 1,
+        'code="14"': 2,
+        'code="0"': 4,
+        'code="5"': 1,
+        'code="404"': 1,
+        'code="204"': 1,
+    },
+    "ingress-nginx": {'status="499"': 3, 'status="200"': 6, 'status="429"': 1},
+    "Istio": {
+        'response_code="0"': 1,
+        'response_code="200",grpc_response_status="14"': 1,
+        'response_code="503",grpc_response_status="14"': 1,
+        'response_code="200",grpc_response_status="0"': 6,
+        'response_code="200",grpc_response_status="5"': 1,
+    },
 }
 RATES = {("east", 200): 7, ("east", 500): 1, ("east", 503): 2, ("west", 200): 10, ("quiet", 500): 0.1}
 FAILED, TOTAL = metrics_for("Traefik").values()
@@ -33,6 +57,9 @@ FAILED, TOTAL = metrics_for("Traefik").values()
 @pytest.fixture(scope="module")
 def source(promtool: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Prometheus]:
     rates = {series % labels: rate for series in SERIES.values() for labels, rate in RATES.items()}
+    rates |= {
+        OTHER_FAILURES[name] % labels: rate for name in SERIES for labels, rate in OTHER_RATES[name].items()
+    }
     stopped = {SERIES["Traefik"] % ("stopped", 500): 10}
     with running_prometheus(tmp_path_factory.mktemp("prometheus"), rates, stopped) as found:
         yield found
@@ -65,12 +92,13 @@ async def test_the_manuals_queries(source: Prometheus, ingress: str) -> None:
     queries = metrics_for(ingress).values()
     assert rates_of(await read(source, "east", *queries)) == (3, 10)
     assert rates_of(await read(source, "west", *queries)) == (0, 10)
+    assert rates_of(await read(source, "other", *queries)) == (3, 10), "hanging requests and gRPC's errors"
     assert isinstance(await read(source, "quiet", *queries), NoData)
     assert isinstance(await read(source, "absent", *queries), NoData)
 
 
 async def test_without_a_cluster_label_all_series_are_added(source: Prometheus) -> None:
-    assert rates_of(await read(replace(source, cluster_label=""), "")) == (3.1, 20.1)
+    assert rates_of(await read(replace(source, cluster_label=""), "")) == (6.1, 30.1)
 
 
 async def test_old_samples_are_unknown_although_the_query_has_a_result_and_the_fake_agrees(

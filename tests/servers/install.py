@@ -33,6 +33,7 @@ PACKAGES = (
     "postgresql",
     "prometheus",
     "prometheus-alertmanager",
+    "nginx",
     "chromium",
     "fonts-dejavu-core",
     "mmdebstrap",
@@ -71,7 +72,7 @@ def install_packages(packages: Sequence[str], *, lists: Path = APT_LISTS) -> boo
         say(f"apt-get could not install {listed}; its own words are above.")
     elif Path("/run/systemd/system").is_dir():
         say(
-            "`systemctl disable named knot pdns postgresql prometheus prometheus-alertmanager` keeps them from starting with the machine, where you do not want it."
+            "`systemctl disable named knot nginx pdns postgresql prometheus prometheus-alertmanager` keeps them from starting with the machine, where you do not want it."
         )
     return done.returncode == 0
 

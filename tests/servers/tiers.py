@@ -154,6 +154,17 @@ def alertmanager_problem() -> str | None:
     return "Alertmanager is missing: run `apt-get install prometheus-alertmanager` as root, or `make test-all` as root, which does it."
 
 
+def find_nginx() -> str | None:
+    return shutil.which("nginx") or shutil.which("nginx", path="/usr/sbin")
+
+
+def nginx_problem() -> str | None:
+    """What keeps checks from meeting a real rate limit."""
+    if find_nginx() is not None:
+        return None
+    return "The rate limit needs `nginx`: run `apt-get install nginx` as root, or `make test-all` as root, which does it."
+
+
 def chromium_problem() -> str | None:
     """What keeps the live page from being opened in a browser."""
     if find_chromium() is not None:
@@ -235,6 +246,7 @@ RENDERERS = Tier(name="renderers", title="Helm and Kustomize", problem=renderers
 PATRONI = Tier(name="patroni", title="Patroni with PostgreSQL", problem=patroni_problem)
 PROMTOOL = Tier(name="promtool", title="Prometheus and promtool", problem=promtool_problem)
 ALERTMANAGER = Tier(name="alertmanager", title="Alertmanager, as a receiver", problem=alertmanager_problem)
+NGINX = Tier(name="nginx", title="nginx, for its rate limit", problem=nginx_problem)
 CHROMIUM = Tier(name="chromium", title="Chromium, for the live page", problem=chromium_problem)
 AXE = Tier(name="axe", title="axe-core, for its accessibility", problem=axe_problem)
 IMAGE = Tier(name="image", title="Our image and systemd units", problem=image_problem)
@@ -261,6 +273,7 @@ DEBIAN_TIERS: tuple[Tier, ...] = (
     OBSERVERS,
     PROMTOOL,
     ALERTMANAGER,
+    NGINX,
     CHROMIUM,
 )
 TIERS: tuple[Tier, ...] = (

@@ -22,6 +22,7 @@ from failover.model.observation import ByName, Observation, Outcome, ProbeKind, 
 from failover.model.packed_checks import pack
 from failover.model.ports import Clock
 from failover.model.probe_options import ProbeHeader, ProbeOptions
+from failover.model.rechecks import QUICK_RECHECKS, Look
 from failover.model.time import Now
 from failover.web import vantage as module
 from failover.web.clocks import format_offset
@@ -374,6 +375,23 @@ async def test_a_controller_that_lists_no_checks_gets_no_answers_to_them(control
             await until(lambda: sum(len(one.checks) for one in controller.reports) >= 10 and heard(older))
         await standby.stop()
     assert not any(one.checks for one in older.reports)
+
+
+async def test_it_obeys_a_look_once_even_from_a_standby(controller: SmallController) -> None:
+    async with site() as ingress:
+        probe = replace(probing(ingress.port), probe=ProbeKind.HTTP, timeout_s=30.0, rechecked=True)
+        controller.definitions, controller.acting = (probe,), False
+
+        def rechecks() -> int:
+            return sum(len(report.rechecks) for report in controller.reports)
+
+        async with served(controller) as there, looking(there):
+            await until(lambda: heard(controller))
+            controller.offered_looks = (Look(id="a/1", cluster=probe.subject.cluster),)
+            await until(rechecks)
+            reports = len(controller.reports)
+            await until(lambda: len(controller.reports) > reports + 10)
+    assert 1 <= rechecks() <= QUICK_RECHECKS, "they end at the first pass"
 
 
 async def test_it_sends_the_bursts_that_the_leader_orders_and_reports_sums_apart_from_votes(

@@ -87,7 +87,9 @@ class FreshReads:
         until = context.now().mono + READ_MAX_S
         moved = moved_clients(step.changes, published_values(context.policy.fleet.clusters))
         dead = {
-            name: one for name in sorted(moved.losing) if (one := _failed_subject(name, application, probes))
+            name: one
+            for name in sorted(moved.losing)
+            if (one := self._failed_subject(name, application, probes))
         }
         answers = await asyncio.gather(*(self._has_recovered(name, application) for name in dead))
         back = [name for name, passed in zip(dead, answers, strict=True) if passed]
@@ -106,6 +108,22 @@ class FreshReads:
             *((dead[name], True) for name in back if self._may_have_replicas(name, application)),
             *((one, False) for one, passed in zip(asked, passes, strict=True) if passed is False),
         ]
+
+    def _failed_subject(
+        self, cluster: ClusterName, application: Application, probes: LatestProbes
+    ) -> Subject | None:
+        """The cluster, or else the application in it, if the vantages' latest requests do not show that it serves.
+
+        Rechecks can prove it dead before a regular probe has failed.
+        """
+        for subject in (Subject(cluster=cluster), Subject(cluster=cluster, application=application.name)):
+            verdict = probes.judgement.of(subject)
+            has_failed = not probes.is_reached(verdict) and any(
+                view.failures for view in probes.latest(verdict)
+            )
+            if has_failed or self._context.checks.logs.dead(subject.key, probes.now_mono):
+                return subject
+        return None
 
     async def _has_recovered(self, cluster: ClusterName, application: Application) -> bool:
         """Whether the controller's probes pass. From inside the cluster's region, that says little about clients, so it counts
@@ -178,15 +196,6 @@ class FreshReads:
         return LatestProbes(
             judgement=context.judgement, fleet=context.policy.fleet, now_mono=context.now().mono
         )
-
-
-def _failed_subject(cluster: ClusterName, application: Application, probes: LatestProbes) -> Subject | None:
-    """The cluster, or else the application in it, if the vantages' latest probes do not show that it serves."""
-    for subject in (Subject(cluster=cluster), Subject(cluster=cluster, application=application.name)):
-        verdict = probes.judgement.of(subject)
-        if not probes.is_reached(verdict) and any(view.failures for view in probes.latest(verdict)):
-            return subject
-    return None
 
 
 def _changes_answers(step: ChangeRecordsStep) -> bool:

@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives import serialization
 
 from tests.e2e.rig.addresses import balancer_addresses, node_address
 from tests.e2e.rig.inside.cloud import NO_BALANCERS
+from tests.e2e.rig.inside.processes import RESTART_API_SERVER
 from tests.e2e.rig.laptop import Laptop, write_file
 from tests.e2e.rig.waiting import RigError, until
 
@@ -91,6 +92,13 @@ class Region:
         self._laptop.type(f"sh -ec 'ip link delete {self.name}; kill -9 {pid}'")
         until(f"the end of {self.name}", lambda: self._laptop.attempt(f"test -e /proc/{pid}").returncode)
         (self.folder / "pid").unlink()
+
+    def restart_api_server(self) -> None:
+        """Kills it, and waits until its successor is ready."""
+        write_file(request := self.folder / RESTART_API_SERVER, "")
+        until(f"the end of the API server of {self.name}", lambda: not request.exists())
+        ready = f"kubectl --context {self.name} get --raw /readyz"
+        until(f"the API server of {self.name}", lambda: self._laptop.attempt(ready).returncode == 0)
 
     def cut(self) -> None:
         """Drops all IP packets to and from the region, silently. Everything in it keeps running."""

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from tests.e2e.rig.addresses import HUB, REGISTRY, balancer_addresses, node_address, pod_network
 from tests.e2e.rig.inside.cloud import Cloud
-from tests.e2e.rig.inside.processes import run, start
+from tests.e2e.rig.inside.processes import RESTART_API_SERVER, run, start, start_restartable
 from tests.e2e.rig.waiting import until
 
 REGISTRIES = ("registry.example", "gcr.io", "docker.io")
@@ -116,13 +116,15 @@ def start_kubernetes(name: str, address: str) -> None:
 
     serve("etcd --data-dir etcd --unsafe-no-fsync --log-level warn")
     serve("containerd --config containerd.toml")
-    serve(
+    start_restartable(
         f"kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address {address}"
         " --service-cluster-ip-range 10.96.0.0/24 --authorization-mode RBAC --client-ca-file ca.crt"
         " --tls-cert-file tls.crt --tls-private-key-file tls.key --kubelet-preferred-address-types InternalIP"
         " --kubelet-client-certificate tls.crt --kubelet-client-key tls.key"
         " --service-account-key-file tls.key --service-account-signing-key-file tls.key"
-        " --service-account-issuer https://kubernetes.default.svc"
+        " --service-account-issuer https://kubernetes.default.svc",
+        Path("log/kube-apiserver.log"),
+        Path(RESTART_API_SERVER),
     )
     until("the API server", is_ready)
     alone = "--kubeconfig kubeconfig --leader-elect=false --secure-port 0"

@@ -2,7 +2,11 @@
 
 import shlex
 import subprocess
+import threading
+import time
 from pathlib import Path
+
+RESTART_API_SERVER = "restart-api-server"
 
 
 def run(*lines: str) -> None:
@@ -11,6 +15,21 @@ def run(*lines: str) -> None:
         subprocess.run(shlex.split(line), check=True)
 
 
-def start(line: str, log: Path) -> None:
+def start(line: str, log: Path) -> subprocess.Popen[bytes]:
     with log.open("ab") as output:
-        subprocess.Popen(shlex.split(line), stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+        return subprocess.Popen(shlex.split(line), stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+
+
+def start_restartable(line: str, log: Path, request: Path) -> None:
+    """Kills the program and starts it again whenever the file `request` appears, which it then removes."""
+
+    def supervise() -> None:
+        while True:
+            process = start(line, log)
+            while not request.exists():
+                time.sleep(0.5)
+            process.kill()
+            process.wait()
+            request.unlink()
+
+    threading.Thread(target=supervise, daemon=True).start()
