@@ -12,7 +12,7 @@ from tests.benchmarks.peers.arena import Contender
 from tests.e2e.rig.rig import REGIONS
 
 STEP_S = 10
-DNS_LIMITS_S = {"pods-crash": 15, "standby-killed": 15, "leader-killed": 20, "errors": 45}
+DNS_LIMITS_S = {"pods-crash": 5, "standby-killed": 6.5, "leader-killed": 20, "errors": 45}
 UNDER_LOAD = ("shedding", "collapsing")
 
 
