@@ -18,7 +18,7 @@ from failover.policy.certificates import read_certificates
 from failover.policy.endpoints import read_authorization
 from failover.probes.credentials import read_secrets
 from failover.prometheus.answers import error_of, series_in
-from failover.prometheus.cloud_identities import CloudCredentials, Proof
+from failover.prometheus.cloud_identities import CloudCredentials, CloudProof
 from failover.supervision import cancel_and_wait
 
 ANSWER_BYTES_MAX = 256 * 1024
@@ -32,7 +32,7 @@ class _Access:
     headers: dict[str, str]
     secrets: tuple[str, ...]
     tls: ssl.SSLContext | bool
-    proof: Proof | None
+    proof: CloudProof | None
 
 
 class PrometheusClient:

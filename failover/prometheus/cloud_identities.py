@@ -22,7 +22,7 @@ GOOGLE_SCOPE = "https://www.googleapis.com/auth/monitoring.read"
 
 
 @dataclass(frozen=True, slots=True, repr=False)
-class Proof:
+class CloudProof:
     """`headers_for` takes a request's encoded URL. `secrets`: the texts that no message may quote."""
 
     headers_for: Callable[[str], Mapping[str, str]]
@@ -37,7 +37,7 @@ class CloudCredentials:
         self._credentials: Any = None
         self._file_content = b""
 
-    def refresh(self) -> Proof:
+    def refresh(self) -> CloudProof:
         """Raises LocalFault or Unavailable."""
         file = self._identity.credentials_file
         content = read_private_file(Path(file), "credentials file") if file else b""
@@ -45,7 +45,7 @@ class CloudCredentials:
             self._credentials, self._file_content = None, content
         return self._for_amazon() if self._identity.provider == "aws" else self._for_google()
 
-    def _for_amazon(self) -> Proof:
+    def _for_amazon(self) -> CloudProof:
         from botocore.config import Config
         from botocore.exceptions import BotoCoreError, ClientError
 
@@ -67,12 +67,12 @@ class CloudCredentials:
             raise LocalFault(
                 "AWS's SDK finds no credentials: give the controller a role, or set `sigv4.credentialsFile`"
             )
-        return Proof(
+        return CloudProof(
             partial(_signed_headers, keys, identity.region),
             tuple(filter(None, (keys.secret_key, keys.token))),
         )
 
-    def _for_google(self) -> Proof:
+    def _for_google(self) -> CloudProof:
         import google.auth
         from google.auth.exceptions import TransportError
         from google.auth.transport.requests import Request
@@ -95,7 +95,7 @@ class CloudCredentials:
                 "a service account's key, or else the controller's own identity"
             ) from None
         token = self._credentials.token
-        return Proof(lambda url: {"Authorization": f"Bearer {token}"}, (token,))
+        return CloudProof(lambda url: {"Authorization": f"Bearer {token}"}, (token,))
 
 
 def _signed_headers(keys: Any, region: str, url: str) -> Mapping[str, str]:

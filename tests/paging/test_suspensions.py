@@ -138,7 +138,7 @@ def test_a_short_suspension_is_shown_everywhere_and_pages_nobody(capsys: pytest.
     play(story, {"kind": "pods", "until": 80})
 
 
-@pytest.mark.parametrize("start_s", [10, 30])
+@pytest.mark.parametrize("start_s", [5, 30])
 def test_after_an_undo_the_pager_has_its_reason_and_no_move(start_s: int) -> None:
     """Once clients have failed for a minute, the reason joins their page."""
 
