@@ -138,24 +138,19 @@ def test_a_short_suspension_is_shown_everywhere_and_pages_nobody(capsys: pytest.
     play(story, {"kind": "pods", "until": 80})
 
 
-@pytest.mark.parametrize("start_s", [5, 30])
-def test_after_an_undo_the_pager_has_its_reason_and_no_move(start_s: int) -> None:
-    """Once clients have failed for a minute, the reason joins their page."""
+@pytest.mark.parametrize(("start_s", "is_paged_first"), [(10, True), (30, False)])
+def test_after_an_undo_one_page_is_open_and_no_move_is_offered(start_s: int, is_paged_first: bool) -> None:
+    """The page has the undo's reason, unless clients have failed for a minute before. Then `status` has it."""
 
     async def story(outage: Outage) -> None:
         for cluster in outage.world.clusters.values():
             cluster.ready_s, cluster.workloads[WEB].longest_start_s = start_s, start_s
         await outage.until(lambda: "west" not in outage.in_dns(), 120)
         await outage.until(lambda: "west" in outage.in_dns(), 150)
-        received = outage.world.receivers.received
-        await outage.until(
-            lambda: any(
-                sent.notifier == PAGER and "of the requests now fail in" in str(sent.message)
-                for sent in received
-            ),
-            10,
-        )
-        assert outage.pages()
+        received, reason = outage.world.receivers.received, "of the requests now fail in"
+        await outage.until(lambda: outage.pages() and reason in outage.world.status_text(), 10)
+        (page,) = (sent for sent in received if sent.notifier == PAGER)
+        assert (reason in str(page.message)) != is_paged_first
         assert "failover drain" not in outage.world.status_text()
 
     play(story, {"kind": "bad-clients", "share": 0.4})

@@ -70,8 +70,8 @@ def _challenge_cause(application: str, seen: list[Observation]) -> Cause:
     return Cause(
         code="checks-challenged",
         subject=application,
-        sentence=f"a firewall answers the checks of {application} {f'in {clusters}' if clusters else 'at its DNS name'}, "
-        f"so they prove nothing ({detail})",
+        sentence=f"a firewall has lately answered the checks of {application} {f'in {clusters}' if clusters else 'at its DNS name'}, "
+        f"which proves nothing ({detail})",
         remedy="Let the vantages' addresses through. If a rate rule is the cause, set the Application's `maxChecksPerSecond`.",
     )
 

@@ -48,7 +48,8 @@ def decide_return(
     # Only adaptive applications get the bursts of checks that prove a recovery.
     passes = place.health.passing_since_mono is not None if situation.adaptive else not place.health.failures
     if not passes or place.failing:
-        return SuspensionWait(cause=SuspensionWaitCause.STILL_FAILING, sentence="its checks do not pass yet")
+        how = "do not pass yet" if place.health.failures else "have not passed often enough yet"
+        return SuspensionWait(cause=SuspensionWaitCause.STILL_FAILING, sentence=f"its checks {how}")
     percent = _next_percent(situation, absence)
     if obstacle := place.other_version or _why_too_small(situation, place, percent):
         return SuspensionWait(cause=SuspensionWaitCause.NOT_READY, sentence=obstacle)
