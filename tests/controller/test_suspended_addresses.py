@@ -196,10 +196,10 @@ async def test_the_limit_of_changes_ends_with_the_address_published() -> None:
         await fleet.fail()
         assert await fleet.order(0, reason=AddressReason.OUTLIER) == "done"
         await fleet.heal()
-        assert await fleet.order(100) == "done"
         await fleet.until(
             lambda: fleet.context.services.of("shop", "north-1").passing_since_mono, seconds=120, step=1
         )
+        assert await fleet.order(100) == "done"
     await fleet.fail()
     assert await fleet.order(0, reason=AddressReason.OUTLIER) == "name-changes"
     assert (fleet.held.values, fleet.zone.updates - before) == (ALL, NAME_CHANGES_MAX)

@@ -10,6 +10,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.reasons import FAILING_CHECK, Refusal
+from failover.model.service import FailureCause
 from failover.model.steps import ObjectStep, ScaleStep
 from failover.model.values import replace
 from failover.planner.clients.needs import outlook_of
@@ -23,12 +24,16 @@ CHECKED_RUNS = (RunKind.DRAIN, RunKind.FAILBACK, RunKind.REBALANCE, RunKind.SYNC
 """The kinds of run that a failing check can block. The response to a loss cannot wait, and a deploy is how a failing check gets
 fixed.
 """
+NEVER_BY_LOAD = (FailureCause.NOT_FOUND, FailureCause.CERTIFICATE)
 
 
 def failing_by_own_fault(fleet: FleetView, application: Application) -> set[ClusterName]:
     """The last resorts, without those that fail under a lost cluster's clients: more replicas are their remedy."""
     failing = set(last_resorts(fleet, application))
-    return failing and failing - outlook_of(fleet, application).overloaded()
+    for cluster in outlook_of(fleet, application).overloaded() if failing else ():
+        if fleet.snapshot.services[application.name, cluster].cause not in NEVER_BY_LOAD:
+            failing.discard(cluster)
+    return failing
 
 
 def refuse_if_check_fails(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
