@@ -11,7 +11,7 @@ from failover.controller.decisions.offered_commands import request_of_command
 from failover.controller.state.context import Context
 from failover.lab.simulation.databases.people import clone_by_hand, reclone_broken_standbys
 from failover.lab.simulation.oracles.routing_records import drift_from_owner
-from failover.lab.simulation.simulated_operators import TRY_EVERY_S, end_of_run
+from failover.lab.simulation.simulated_operators import TRY_EVERY_S, correct_counts_that_do_not_fit, end_of_run
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.journal import RunOpened
 from failover.model.reasons import STARTS_EMPTY
@@ -35,6 +35,8 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
     since = world.mono
     while len(typed) < COMMANDS_MAX and world.mono - since < PATIENCE_S:
         offered, busy = _suggested_commands(world)
+        if not busy and correct_counts_that_do_not_fit(world):
+            busy, since = True, world.mono
         if not offered and not busy and is_settled() and not any(drift_from_owner(world)):
             break
         for command, request in sorted(offered, key=lambda one: typed.count(one[0])):  # untried ones first

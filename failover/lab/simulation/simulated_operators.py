@@ -9,6 +9,7 @@ from failover.model.journal import Run, RunState
 
 from .fleet import BATCH, WEB
 from .manifest_folder import SHOP
+from .simulated_ports import RIVAL_WRITER
 from .world import PACE, SimulatedWorld
 
 TRY_EVERY_S = 5.0
@@ -98,6 +99,24 @@ async def rebalance_after_manual_scaling(world: SimulatedWorld, dice: Random) ->
         world.clusters[name].set_replicas(WEB, world.clusters[name].workloads[WEB].wanted + more, "kubectl")
     await world.clock.sleep(world.policy.fleet.timing.inventory_max_age_s)
     await world.command("start", kind="rebalance", reason="the load is uneven")
+
+
+def correct_counts_that_do_not_fit(world: SimulatedWorld) -> bool:
+    """Set a workload back to its initial count where another client raised it beyond what the cluster holds.
+
+    `status` names the replicas that cannot start, and automation never lowers a count that somebody else has set. Return
+    whether a count was corrected.
+    """
+    corrected = False
+    for name, cluster in world.clusters.items():
+        last_writers = {ref: manager for _, ref, _, manager in cluster.scaled_by}
+        for ref, manager in last_writers.items():
+            if manager == RIVAL_WRITER and ref in cluster.workloads and world.serves(name):
+                workload, initial = cluster.settle(ref), world.initial_replicas(name, ref)
+                if initial <= workload.placed < workload.wanted:
+                    cluster.set_replicas(ref, initial, "kubectl")
+                    corrected = True
+    return corrected
 
 
 async def answer_waiting_runs(world: SimulatedWorld) -> None:

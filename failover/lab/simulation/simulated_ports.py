@@ -42,6 +42,9 @@ WRITE_TIMEOUT_S = 10.0
 """Both timeouts are those of `kube/connection/transport.py`."""
 SILENT_RESOLVER = ProbeResult(outcome=Outcome.LOCAL, detail="the resolver gives no answer")
 
+RIVAL_WRITER = "somebody"
+"""The field manager of the client that adds a replica between the controller's read and its write."""
+
 
 class UnansweredWrite(NamedTuple):
     """Why a write gets no answer, and after how many seconds the controller gives up."""
@@ -96,7 +99,7 @@ class SimClusterPort(InMemoryCluster):
             workload = self._target.settle(
                 change.workload
             )  # another client writes between our read and our write
-            self._target.set_replicas(change.workload, workload.wanted + 1, "somebody")
+            self._target.set_replicas(change.workload, workload.wanted + 1, RIVAL_WRITER)
         try:
             return await super().scale(permit, change)
         finally:
