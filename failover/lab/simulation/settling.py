@@ -11,7 +11,11 @@ from failover.controller.decisions.offered_commands import request_of_command
 from failover.controller.state.context import Context
 from failover.lab.simulation.databases.people import clone_by_hand, reclone_broken_standbys
 from failover.lab.simulation.oracles.routing_records import drift_from_owner
-from failover.lab.simulation.simulated_operators import TRY_EVERY_S, correct_counts_that_do_not_fit, end_of_run
+from failover.lab.simulation.simulated_operators import (
+    TRY_EVERY_S,
+    correct_counts_that_do_not_fit,
+    end_of_run,
+)
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.journal import RunOpened
 from failover.model.reasons import STARTS_EMPTY
