@@ -1,6 +1,5 @@
-"""The read-only commands: `status`, `explain`, `survivability`, `history`, `report`, `audit`, `probe`."""
+"""The read-only commands: `status`, `explain`, `history`, `audit`, `probe`."""
 
-from enum import StrEnum
 from typing import Annotated
 
 import typer
@@ -9,22 +8,6 @@ from failover.cli import render
 from failover.cli.app import LOOK_PANEL, Output, Policies, State, app, audit_app
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
-
-
-class ReportFormat(StrEnum):
-    """The values of `report -o`."""
-
-    TABLE = "table"
-    WIDE = "wide"
-    JSON = "json"
-    YAML = "yaml"
-    HTML = "html"
-
-
-ReportOutput = Annotated[
-    ReportFormat,
-    typer.Option("-o", "--output", help="table, wide, json, yaml, or html: one file that opens offline."),
-]
 
 
 @app.command(rich_help_panel=LOOK_PANEL)
@@ -60,31 +43,6 @@ def explain(
 
 
 @app.command(rich_help_panel=LOOK_PANEL)
-def survivability(
-    domain: Annotated[
-        list[str] | None,
-        typer.Argument(metavar="DOMAIN", help="Check only the loss of these failure domains. Default: all."),
-    ] = None,
-    pairs: Annotated[
-        bool, typer.Option("--pairs", help="Also check the loss of two domains at once.")
-    ] = False,
-    state: State = None,
-    policies: Policies = None,
-    output: Output = render.Format.TABLE,
-) -> None:
-    """Check the effect of losing each domain now.
-
-    Exit with 3 if an objective of the policy would be missed.
-    """
-    from failover.cli.client.sending import command
-    from failover.cli.views.survivability import show
-    from failover.model import api
-
-    request = api.Surviving(domains=list(domain or ()), pairs=pairs)
-    raise Stop(show(command(place_of(state, policies), api.SURVIVABILITY, request, read_only=True), output))
-
-
-@app.command(rich_help_panel=LOOK_PANEL)
 def history(
     state: State = None,
     output: Output = render.Format.TABLE,
@@ -100,34 +58,6 @@ def history(
         from failover.cli.actions.history import show_history
 
         show_history(place_of(state), limit, output)
-
-
-@app.command(rich_help_panel=LOOK_PANEL)
-def report(
-    run: Annotated[
-        str | None,
-        typer.Argument(
-            metavar="RUN",
-            help="A run, `last` for the last run, or an incident. By default, the latest incident.",
-        ),
-    ] = None,
-    state: State = None,
-    output: ReportOutput = ReportFormat.TABLE,
-) -> None:
-    """Report on an incident (who was hurt, causes, timeline) or on a run (phases, replicas, DNS records)."""
-    from failover.cli.actions import history, incidents
-    from failover.status.incident_rows import INCIDENT_PREFIX
-
-    place = place_of(state)
-    if run is None or run.startswith(INCIDENT_PREFIX):
-        if output is ReportFormat.HTML:
-            incidents.write_incident_page(place, run)
-        else:
-            incidents.show_incident_report(place, run, render.Format(output))
-    elif output is ReportFormat.HTML:
-        history.write_report_page(place, run)
-    else:
-        history.show_report(place, run, render.Format(output))
 
 
 @audit_app.command("verify")

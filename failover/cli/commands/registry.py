@@ -18,6 +18,8 @@ REGISTERED = tuple(
     import_module(f"failover.cli.commands.{group}")
     for group in (
         "read_only",
+        "report",
+        "forecast",
         "move",
         "databases",
         "drills",
