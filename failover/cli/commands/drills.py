@@ -6,7 +6,7 @@ import typer
 
 from failover.cli import render
 from failover.cli.app import DryRun, Output, Reason, State, Yes, drill_app
-from failover.cli.commands.read_only import ReportFormat, ReportOutput
+from failover.cli.commands.report import ReportFormat, ReportOutput
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
