@@ -2,18 +2,65 @@
 
 from enum import StrEnum
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
+from typer.core import TyperGroup
 
 from failover.cli import render
 from failover.model.api import reason_problem
 
-HELP = "Disaster recovery and failover for fleets of Kubernetes clusters."
+HELP = """Disaster recovery and failover for fleets of Kubernetes clusters.
+
+\b
+failover lab run demo           watch a failover on this machine
+failover status                 is all well, and which losses are survived?
+failover plan region/north      what would an evacuation do?
+failover evacuate region/north  move replicas and traffic away
+failover history --since 12h    what happened last night?
+failover help drain             explain one command
+"""
 HELP_OPTIONS = ["-h", "--help"]
-LOOK_PANEL, MOVE_PANEL, CONTROL_PANEL, SETUP_PANEL = "Look", "Move", "Hold back and release", "Set up and run"
+PANELS = COMMON_PANEL, PRACTICE_PANEL, LOOK_PANEL, MOVE_PANEL, CONTROL_PANEL, DEPLOY_PANEL, SETUP_PANEL = (
+    "Most used",
+    "Try and rehearse",
+    "Look",
+    "Move",
+    "Hold back and release",
+    "Deploy applications",
+    "Set up and run",
+)
+MOST_USED = (
+    "status",
+    "explain",
+    "survivability",
+    "plan",
+    "evacuate",
+    "approve",
+    "failback",
+    "history",
+    "report",
+    "help",
+)
+
+
+class CommandsByPanel(TyperGroup):
+    """Lists the commands in the order of `PANELS`, beginning with `MOST_USED`."""
+
+    def __init__(self, **settings: Any) -> None:
+        super().__init__(**settings)
+        commands: dict[str, Any] = dict(self.commands)
+        first = [name for name in MOST_USED if name in commands]
+        for name in first:
+            commands[name].rich_help_panel = COMMON_PANEL
+        ordered = sorted(
+            dict.fromkeys([*first, *commands]), key=lambda name: PANELS.index(commands[name].rich_help_panel)
+        )
+        self.commands = {name: commands[name] for name in ordered}
+
 
 app = typer.Typer(
+    cls=CommandsByPanel,
     help=HELP,
     epilog="If $FAILOVER_CONFIG or ~/.config/failover/config.yaml holds a client file, commands are sent to the "
     "controllers listed there. `--context NAME` chooses a context from that file.",
@@ -40,16 +87,37 @@ policy_app = typer.Typer(
     help="Compare, push and fetch the policy, and get suggested edits.", no_args_is_help=True
 )
 team_app = typer.Typer(help="Deploy one application from its team's own repository.", no_args_is_help=True)
-app.add_typer(team_app, name="app", rich_help_panel=MOVE_PANEL)
+app.add_typer(lab_app, name="lab", rich_help_panel=PRACTICE_PANEL)
+app.add_typer(team_app, name="app", rich_help_panel=DEPLOY_PANEL)
 app.add_typer(database_app, name="database", rich_help_panel=MOVE_PANEL)
-app.add_typer(drill_app, name="drill", rich_help_panel=MOVE_PANEL)
+app.add_typer(drill_app, name="drill", rich_help_panel=PRACTICE_PANEL)
 app.add_typer(user_app, name="user", rich_help_panel=SETUP_PANEL)
 app.add_typer(policy_app, name="policy", rich_help_panel=SETUP_PANEL)
 app.add_typer(store_app, name="store", rich_help_panel=SETUP_PANEL)
 app.add_typer(notify_app, name="notify", rich_help_panel=SETUP_PANEL)
 app.add_typer(dns_app, name="dns", rich_help_panel=LOOK_PANEL)
 app.add_typer(audit_app, name="audit", rich_help_panel=LOOK_PANEL)
-app.add_typer(lab_app, name="lab", rich_help_panel=SETUP_PANEL)
+
+
+def print_version() -> None:
+    from importlib.metadata import version
+
+    render.line(version("failover"))
+
+
+def _exit_with_version(asked: bool) -> None:
+    if asked:
+        print_version()
+        raise typer.Exit
+
+
+@app.callback()
+def _global_options(
+    version: Annotated[
+        bool, typer.Option("--version", help="Print the version.", is_eager=True, callback=_exit_with_version)
+    ] = False,
+) -> None:
+    pass
 
 
 def _validate_reason(reason: str) -> str:

@@ -92,7 +92,8 @@ def load_local_policy(place: Place, *, with_teams: bool = True, **options: Any) 
     from failover.rendering import load_rendered
 
     if place.is_pushed and not place.has_folder:
-        render.print_message(f"there is no folder {place.policies}, so the controller's policy is used")
+        if str(place.policies) != "store:":
+            render.print_message(f"there is no folder {place.policies}, so the controller's policy is used")
         return policy_of(place)
     result = load_rendered(place.policies, elsewhere=place.is_pushed, **options)
     with_teams = with_teams and bool(result.teams)
@@ -150,7 +151,11 @@ def secrets_for(
     `compare`: raise Stop if the folder differs from the controller's policy, since the user expects the folder to apply.
     `only_warn` prints a warning instead.
     """
-    if not (place.is_pushed and place.has_folder and is_admin(place)):
+    if not (place.is_pushed and place.has_folder):
+        return []
+    if not is_admin(place):
+        if compare and place.named:
+            render.print_message(f"using the controller's manifests, not those in {place.policies}")
         return []
     from failover.model.errors import PolicyError
     from failover.policy.teams.kinds import may_deploy
@@ -177,7 +182,7 @@ def secrets_for(
         one for name, found in result.manifest_problems.items() if name in names for one in found
     ]:
         raise PolicyError(problems)
-    if compare and (changed := _changed_applications(result, place, held, names)):
+    if compare and (changed := changed_applications(result, place, held, names)):
         remedy = (
             "send your changes with `failover policy push`"
             if held.takes_pushes
@@ -201,7 +206,7 @@ def secrets_for(
     return [one.body for one in objects if one.secret and not one.withheld] if held.revision else []
 
 
-def _changed_applications(
+def changed_applications(
     result: "LoadResult", place: Place, held: FetchedPolicy, names: Sequence[str]
 ) -> list[str]:
     """Return the applications in `names` whose document or manifests differ from the controller's."""

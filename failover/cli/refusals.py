@@ -25,7 +25,7 @@ def refusal_text(
     for item in refusals:
         about = f"{item['application']}: " if item["application"] else ""
         lines.append(f"  {about}{item['code']}: {without_name(item['sentence'], item['application'])}")
-        lines += [f"    {fact}" for fact in item["evidence"]]
+        lines += [f"    {fact}" for fact in evidence_lines(item["sentence"], item["evidence"])]
     firm = sorted({item["code"] for item in refusals if not item["overridable"]} - WITH_OWN_REMEDY)
     if command:
         lines += [f"  {line}" for line in also_overridden_lines(also_overridden)]
@@ -33,6 +33,13 @@ def refusal_text(
     elif firm:
         lines.append(f"  {', '.join(firm)} cannot be overridden")
     return "\n".join(lines)
+
+
+def evidence_lines(sentence: str, evidence: Sequence[str]) -> list[str]:
+    """A refusal's evidence. Bare names and values share one labelled line, unless the sentence has them already."""
+    said = {word.strip(".,;:()`") for word in sentence.split()}
+    bare = [fact for fact in evidence if " " not in fact and fact not in said]
+    return [*(fact for fact in evidence if " " in fact), *([f"evidence: {', '.join(bare)}"] if bare else [])]
 
 
 def also_overridden_lines(reasons: Sequence[str]) -> list[str]:

@@ -14,8 +14,9 @@ from typing import Any
 from failover.cli import exit_codes, render
 from failover.cli.actions.follow_run import end_of_run, follow
 from failover.cli.client.sending import command
-from failover.cli.directories import Place
+from failover.cli.directories import Place, actor
 from failover.cli.exit_codes import Stop
+from failover.cli.named_folder import controller_reads_other_folder, warn_if_unused, warning_on_refusal
 from failover.cli.policy_source import policy_of, secrets_for
 from failover.cli.state_lock import unlock_state
 from failover.cli.views.outcome import print_outcome
@@ -101,8 +102,12 @@ def move(
             request = api.Planning(**vars(request), secrets=found)
     try:
         # A command that waits for its person's answer holds up no other.
-        answer = command(place, api.PLAN, request, read_only=dry_run, keeps_turn=yes)
+        with warning_on_refusal(place):
+            answer = command(place, api.PLAN, request, read_only=dry_run, keeps_turn=yes)
         require_supported_options(request, answer)
+        # Comparing policies takes time. A run that needs no confirmation starts first, and `finish` warns.
+        if not yes or dry_run or answer["refusals"] or answer["empty"]:
+            warn_if_unused(place)
         if (why := answer.get("not_permitted")) and not dry_run:
             raise Stop(exit_codes.REFUSED, f"refused, {NOTHING_CHANGED}: {one_line(why)}")
         if grant_by and answer.get("missing_rights"):
@@ -209,12 +214,25 @@ def _replan_after_grant(place: Place, request: api.Planning) -> Row:
     return answer
 
 
-def plan_only(place: Place, request: api.Planning) -> dict[str, Any]:
-    """Request a plan for display only, without taking the lease from a controller."""
+def plan_only(place: Place, request: api.Planning, *, by_named_folder: bool = False) -> dict[str, Any]:
+    """Request a plan for display only, without taking the lease from a controller.
+
+    `by_named_folder`: plan in this process if `--policies` names another folder than the local controller's.
+    """
     request = api.Planning(**vars(PLAN_DEFAULTS) | vars(request))
     if request.looks and (found := secrets_for(place, request.applications, compare=True, only_warn=True)):
         request = api.Planning(**vars(request), secrets=found)
-    answer = command(place, api.PLAN, request, read_only=True)
+    if by_named_folder and place.named and place.has_folder and controller_reads_other_folder(place):
+        from failover.cli.without_controller import run_standalone
+        from failover.controller.state.caller import Caller
+
+        render.print_message(
+            f"planning by the policy in {place.policies}, which is not the controller's, with probes from this machine"
+        )
+        return run_standalone(place, api.PLAN, request, Caller(actor=actor()), after=0)
+    with warning_on_refusal(place):
+        answer = command(place, api.PLAN, request, read_only=True)
+    warn_if_unused(place)
     require_supported_options(request, answer)
     return answer
 
@@ -255,6 +273,7 @@ def finish(
     place: Place, answer: Row, *, wait: bool, verb: str = "", after: int = 0, strict: bool = False
 ) -> int:
     """Follow a command's run, or print its result if it ran in this process. Returns the exit code."""
+    warn_if_unused(place)
     run, planned = answer.get("run"), answer.get("expected_outcome")
     if not run:
         if answer.get("owes_more"):

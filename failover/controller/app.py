@@ -181,6 +181,14 @@ class Controller:
         return self.context.observed.first_readings
 
     @property
+    def policy_folder(self) -> str:
+        return str(self.in_force.source.directory.absolute())
+
+    @property
+    def policy_invalid(self) -> bool:
+        return bool(self.in_force.source.problems)
+
+    @property
     def journal_mark(self) -> str:
         return self.journal_heads.mark()
 

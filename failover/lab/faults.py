@@ -215,4 +215,22 @@ def switch(
     """Switch one fault on or off. Raises LabError for an unknown fault, target or option."""
     if kind not in FAULTS:
         raise LabError(f"there is no fault {kind!r}; there are {', '.join(sorted(FAULTS))}")
-    FAULTS[kind](lab, target, on, dict(options or {}))
+    vantage, colon, domain = target.rpartition(":")
+    FAULTS[kind](
+        lab, vantage.removeprefix("vantage/") + colon + _bare_domain(lab, domain), on, dict(options or {})
+    )
+
+
+def _bare_domain(lab: LabProcesses, domain: str) -> str:
+    """Return `north` for `region/north`. Other text stays, and so does a domain of the wrong kind, which is then refused."""
+    kind, _, name = domain.partition("/")
+    for cluster in lab.lab.clusters:
+        names = {
+            "provider": cluster.provider,
+            "region": cluster.region,
+            "datacenter": cluster.datacenter,
+            "cluster": cluster.name,
+        }
+        if names.get(kind) == name:
+            return name
+    return domain

@@ -83,6 +83,12 @@ class ControllerLike(Protocol):
     def journal_mark(self) -> str: ...
     @property
     def first_readings(self) -> int: ...
+
+    @property
+    def policy_folder(self) -> str: ...
+
+    @property
+    def policy_invalid(self) -> bool: ...
     def receive(self, report: VantageReport) -> int: ...
     def note_other_leader(self, vantage: VantageName) -> None: ...
     def beat(self, cluster: ClusterName, boot_id: str, sequence: int) -> bool: ...
@@ -223,8 +229,14 @@ async def _handle_heartbeat(request: web.Request) -> web.Response:
 
 
 async def _ping(request: web.Request) -> web.Response:
-    """Show a local command that the controller is alive. The status is 404, because `/` is not a resource."""
-    return web.json_response({"first_readings": request.app[CONTROLLER].first_readings}, status=404)
+    """Show a local command that the controller is alive, and which policy it reads. The status is 404: `/` is not a resource."""
+    controller = request.app[CONTROLLER]
+    answer = {
+        "first_readings": controller.first_readings,
+        "policy_folder": controller.policy_folder,
+        "policy_invalid": controller.policy_invalid,
+    }
+    return web.json_response(answer, status=404)
 
 
 async def _handle_command(request: web.Request) -> web.Response:

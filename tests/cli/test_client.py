@@ -120,7 +120,7 @@ def test_missed_pings_do_not_end_the_wait_for_a_command_that_was_sent(
 ) -> None:
     ping, late = sending._ping, iter([False, True, True])
 
-    def slow_ping(state: Path) -> int:
+    def slow_ping(state: Path) -> dict[str, Any]:
         if next(late, False):
             raise Unreachable("no response")
         return ping(state)

@@ -174,7 +174,7 @@ def test_the_quick_way_to_status_knows_exactly_the_options_that_the_frame_knows(
 
     assert registry.REGISTERED
     known = get_command(registry.app).commands["status"]  # type: ignore[attr-defined]
-    options = {word for item in known.params for word in item.opts}
+    options = {word for item in known.params for word in item.opts if word.startswith("-")}
     assert options - {"--help", "-h"} == set(fast_status.TAKES_VALUE) | set(fast_status.SWITCHES)
 
 

@@ -83,7 +83,7 @@ def test_a_lost_writer_and_a_refusing_name_server_are_each_told_once() -> None:
 
 def test_a_calm_fleet_and_a_drain_need_half_a_screen() -> None:
     status = serving(forty_applications(("north", "south", "west"), lost=0))
-    assert len(screen(status)) == 7
+    assert len(screen(status)) == 9
     shown = fitted(run(status, "running", kind="drain"))
     assert shown.startswith("RUNNING: Clients are served.\n\n* drain of region/south, 8 of 10 changes done.")
     assert shown.count("\n") < 12

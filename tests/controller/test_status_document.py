@@ -239,7 +239,7 @@ def test_replicas_of_a_region_that_returns_are_called_duplicates_until_the_failb
             lambda: controller.context.judgement.of_cluster("north-1").kind is VerdictKind.HEALTHY, seconds=60
         )
         await fleet.until(lambda: "north-1 is back and runs 6 replicas" in shown(controller), seconds=30)
-        assert "6 replicas run in this cluster again" in shown(controller, about="north-1")
+        assert "this cluster runs 6 replicas again" in shown(controller, about="north-1")
         await fleet.clock.sleep(40)
         request = {"actor": "ada@desk", "verb": "start", "kind": "failback", "domain": "region/north"}
         answer = await controller.command(request)

@@ -84,6 +84,8 @@ class SmallController:
     journal_head: int = 7
     journal_mark: str = "a mark"
     first_readings: int = 0
+    policy_folder: str = "/etc/failover"
+    policy_invalid: bool = False
     answer: dict[str, Any] | Exception = field(default_factory=dict)
     commands: list[dict[str, Any]] = field(default_factory=list)
     reports: list[VantageReport] = field(default_factory=list)

@@ -2,18 +2,20 @@
 
 import re
 import sys
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
+from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from failover.cli import exit_codes, render
-from failover.cli.actions.journal_reading import PAGE, entries_of_run, latest_run_entries
+from failover.cli.actions.journal_reading import PAGE, entries_of_run, journal_state, latest_run_entries
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.suggestions import no_such
 from failover.cli.views.report import write_report
 from failover.cli.views.status_tables import run_table
 from failover.model.drills import DRILLS
+from failover.model.text import run_kind_text
 from failover.store.status_reading import entries_in
 
 if TYPE_CHECKING:
@@ -64,14 +66,18 @@ def objective_results_of(place: Place, runs: Iterable[str]) -> "tuple[ObjectiveR
     return tuple(result for one in found for result in objective_results(one.recoveries, one.lags))
 
 
-def show_history(place: Place, limit: int, output: render.Format) -> None:
-    """Print the latest runs, newest last."""
+def show_history(place: Place, limit: int, output: render.Format, since: datetime | None = None) -> None:
+    """Print the latest runs that were opened `since` then, newest last."""
     from failover.controller.status.run_rows import run_row
     from failover.execution.runs.fold import fold
 
     with place.reader() as reader:
-        rows = [run_row(run) for run in fold(latest_run_entries(reader, limit)).values()][-limit:]
-    if not render.data(rows, output):
+        rows = [run_row(run) for run in fold(latest_run_entries(reader, limit, since)).values()][-limit:]
+    if render.data(rows, output):
+        return
+    if since is not None and not rows:
+        render.print_message(f"the journal has no run since {since:%Y-%m-%d %H:%M} UTC")
+    else:
         run_table(rows).write(wide=output is render.Format.WIDE)
 
 
@@ -95,6 +101,57 @@ def find_run(entries: "Iterable[JournalEntry]", name: str) -> "Run":
             exit_codes.USAGE, f"{no_such('run', name, list(runs)[-20:])} (`failover history` lists them)"
         )
     return runs[RunId(name)]
+
+
+def choose_run(place: Place, name: str, states: Collection[str], described: str) -> str:
+    """Return the ID of the run that a person means by an ID, `last`, a domain, or "" for the only run in one of `states`.
+
+    `described`: those states in words, such as `waits for approval`. Raises Stop unless exactly one run is meant.
+    """
+    from failover.model.plan import RunKind
+
+    with place.reader() as reader:
+        if name not in ("", "last", DRILLS) and reader.entries(run=name, limit=1):
+            return name
+        runs = list(journal_state(reader).runs.values())
+
+    def is_routine(run: "Run") -> bool:
+        return run.plan.run_kind is RunKind.PREPARATION or run.plan.run_kind.about_addresses
+
+    candidates = [run for run in runs if run.state.value in states]
+    if name == "last":
+        # If the newest run has ended meanwhile, an older one must not be taken in its place.
+        newest = ([run for run in runs if not is_routine(run)] or runs)[-1:]
+        meant = [run for run in newest if run.state.value in states]
+        problem = (
+            f"the last run, {newest[0].id}, is {newest[0].state.value}"
+            if newest
+            else "the journal has no runs yet"
+        )
+    else:
+        meant = [
+            run
+            for run in candidates
+            if name in ("", str(run.plan.domain), str(run.plan.domain).partition("/")[2])
+        ]
+        # Pre-scaling and suspensions accompany the move that a person has in mind.
+        meant = [run for run in meant if not is_routine(run)] or meant
+        problem = f"no run {described}"
+        if meant:
+            problem = f"more than one run {described}"
+        elif name:
+            problem = f"there is no run {name!r}, and no run of such a domain {described}"
+    if len(meant) == 1:
+        return meant[0].id
+    listed = "".join(
+        f"\n  {run.id}: {run_kind_text(run.plan.run_kind)} of {run.plan.domain}" for run in candidates
+    )
+    raise Stop(
+        exit_codes.USAGE,
+        f"{problem}. Name one of these:{listed}"
+        if listed
+        else f"{problem} (`failover history` lists the runs)",
+    )
 
 
 def _last_relevant_run(runs: "list[Run]") -> "Run":
@@ -194,7 +251,7 @@ def verify_chain(place: Place, anchors: list[str]) -> None:
         raise Stop(exit_codes.ERROR, fault.sentence)
     head, digest = chain.head, chain.hash
     render.line(
-        f"the journal has {head - chain.deleted} entries, the hash chain is intact"
+        f"the journal has {head - chain.deleted} {'entry' if head - chain.deleted == 1 else 'entries'}, the hash chain is intact"
         + (f" and {len(noted)} {'anchor matches' if len(noted) == 1 else 'anchors match'}" if noted else "")
     )
     if chain.deleted:

@@ -1,5 +1,7 @@
 """Reads incidents for `history --incidents` and `report`."""
 
+from datetime import datetime
+
 from failover.cli import clock, exit_codes, render
 from failover.cli.actions.history import objective_results_of, write_page
 from failover.cli.directories import Place
@@ -12,24 +14,38 @@ from failover.model.codec import to_plain
 from failover.model.traffic_history import TrafficHistory
 from failover.status.document import Status
 from failover.status.incident_rows import IncidentRow
+from failover.status.times import seconds_of
 from failover.store.incident_entries import incident_entries
 from failover.store.status_reading import status_in
 from failover.store.traffic_reading import incident_traffic
 
+ALWAYS_KEPT = 5
+"""With fewer incidents, the controller has dropped none."""
 LAST_RUN = "`failover report last` shows the last run"
 
 
-def show_incidents(place: Place, limit: int, output: render.Format) -> None:
-    """Print the latest incidents, newest last."""
+def show_incidents(place: Place, limit: int, output: render.Format, since: datetime | None = None) -> None:
+    """Print the latest incidents, newest last. `since`: leave out those that had ended by then."""
     with place.reader() as reader:
         status = status_in(reader, clock.now())
-    rows = _incidents_in(status)[-limit:]
+    rows = kept = _incidents_in(status)
+    if since is not None:
+        rows = [
+            row for row in kept if not row["ended_at"] or seconds_of(row["ended_at"]) >= since.timestamp()
+        ]
+        if len(kept) >= ALWAYS_KEPT:
+            render.print_message(
+                "the controller keeps only its latest incidents, so this list may be incomplete"
+            )
+    rows = rows[-limit:]
     if render.data(rows, output):
         return
     if rows:
         write_incidents(rows, status["at"], wide=output is render.Format.WIDE)
     else:
-        render.print_message("no incident is recorded")
+        render.print_message(
+            "no incident is recorded" + (f" since {since:%Y-%m-%d %H:%M} UTC" if since else "")
+        )
 
 
 def show_incident_report(place: Place, name: str | None, output: render.Format) -> None:

@@ -6,6 +6,7 @@ the state up to one entry; retention may have deleted the entries before it.
 
 from collections.abc import Iterator
 from contextlib import suppress
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
 
 from failover.cli.exit_codes import Stop
@@ -36,12 +37,22 @@ def pages_after(reader: "StoreReader", after: int) -> "Iterator[list[JournalEntr
         after = page[-1].sequence
 
 
-def latest_run_entries(reader: "StoreReader", count: int) -> "list[JournalEntry]":
-    """Return the entries needed to reconstruct the latest `count` runs, including recorded clock jumps, oldest first."""
+def latest_run_entries(
+    reader: "StoreReader", count: int, since: datetime | None = None
+) -> "list[JournalEntry]":
+    """Return the entries needed to reconstruct the latest `count` runs, including recorded clock jumps, oldest first.
+
+    `since`: stop at the first run that was opened earlier.
+    """
     from failover.model.journal import ClockJumped, RunOpened
 
     found = []
+    jumped = timedelta()
     for one in newest_first(reader):
+        if isinstance(one.entry, ClockJumped):
+            jumped += timedelta(seconds=one.entry.by_s)
+        if since is not None and isinstance(one.entry, RunOpened) and one.at + jumped < since:
+            break
         if one.run or isinstance(one.entry, ClockJumped):
             found.append(one)
         if isinstance(one.entry, RunOpened) and (count := count - 1) == 0:

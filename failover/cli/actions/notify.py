@@ -7,6 +7,7 @@ from failover.cli.client.client_file import ClientContext
 from failover.cli.client.sending import Unreachable, ask_controller, message_of
 from failover.cli.directories import Place, actor
 from failover.cli.every_controller import ask_all
+from failover.cli.named_folder import warn_if_unused
 from failover.cli.views.notify import write_notifier_tests
 from failover.model import api
 from failover.status.of_controllers import name_of
@@ -15,6 +16,7 @@ from failover.store.address import saved_address
 
 def try_notifiers(place: Place, name: str, *, hold_s: float, output: render.Format) -> int:
     """Send a test alert and print the results. Returns the exit code."""
+    warn_if_unused(place)
     request, complete = api.Trial(name=name, hold_s=hold_s), True
     if place.remote is not None:
         results, complete = _send_from_controllers(place.remote, request)

@@ -7,6 +7,7 @@ document lists them under the key `owed`.
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.named_folder import warn_if_unused
 from failover.cli.views.objects import write_pending
 from failover.store.reader import has_store
 
@@ -20,6 +21,7 @@ def show_pending_objects(place: Place, applications: list[str], output: render.F
         )
     with place.reader() as reader:
         status = reader.document("status") or {}
+    warn_if_unused(place)
     members = _policy_clusters(place)
     found = [
         row

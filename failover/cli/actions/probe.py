@@ -5,6 +5,7 @@ import asyncio
 from failover.cli import render
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
+from failover.cli.named_folder import warn_if_unused
 from failover.cli.policy_source import policy_of
 from failover.cli.views.probe import write_probes
 from failover.model import api
@@ -13,6 +14,8 @@ from failover.policy import load_directory
 
 def probe_all(place: Place, output: render.Format) -> int:
     """Run the probes and print the results. Returns exit code 3 if a target does not answer."""
+    if place.is_pushed and not place.named:
+        warn_if_unused(place)
     if place.remote is not None and not place.named:
         found = command(place, api.PROBE, api.Nothing())
         render.print_message("the probes were sent from the controller's machine")

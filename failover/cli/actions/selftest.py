@@ -11,6 +11,7 @@ from failover.cli import exit_codes, render
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.named_folder import warn_if_unused
 from failover.cli.policy_source import policy_of
 from failover.cli.run_plan import confirm
 from failover.cli.views.selftest import write_selftest
@@ -46,6 +47,7 @@ def run_selftest(place: Place, zone: str, *, yes: bool, output: render.Format) -
     try:
         if restates and place.remote is None and may_have_leader(place):
             # Only the leader can keep this write apart from its own changes.
+            warn_if_unused(place)
             found = command(place, api.ZONE_SELFTEST, api.OfZone(zone=zone))
         else:
             found = ask_zone(place, api.ZONE_SELFTEST, api.OfZone(zone=zone), here)

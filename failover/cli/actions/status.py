@@ -9,10 +9,12 @@ from typing import Any
 from failover.cli import clock, exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.views.status_focus import focus_on
 from failover.model.user import Role, User
-from failover.status.conditions import conditions_of, is_healthy
+from failover.status.conditions import is_healthy
 from failover.status.document import Status
 from failover.status.of_backups import unfinished_restore_text
+from failover.status.times import is_current
 from failover.store.reader import NoStore
 from failover.store.status_reading import explain_status_errors, status_in
 
@@ -26,31 +28,32 @@ VOLATILE_FIELDS = frozenset(
 _DURATION = re.compile(r"\d+(\.\d+)? (s|min|h|d)\b")
 
 
-def status(place: Place, *, output: render.Format, watch: bool, exit_code: bool) -> None:
-    """Carry out the command. Raises Stop; a watch ends by Ctrl-C only."""
+def status(place: Place, *, output: render.Format, watch: bool, exit_code: bool, name: str = "") -> None:
+    """Carry out the command, for the application or domain `name` if there is one. Raises Stop; a watch ends by Ctrl-C only."""
     if watch:
         if render.screen().rows is None or render.is_machine_format(output):
-            _append_changes(place, output)
+            _append_changes(place, output, name)
         else:
-            _redraw(place, output)
+            _redraw(place, output, name)
     found = read_status(place)
-    render.out(_render_status(place, found, output))
-    if exit_code and not healthy(found):
+    render.out(_render_status(place, found, output, name))
+    if exit_code and not healthy(found, name):
         raise Stop(exit_codes.UNHEALTHY)
 
 
-def _append_changes(place: Place, output: render.Format) -> None:
+def _append_changes(place: Place, output: render.Format, name: str) -> None:
     """Write the status again whenever it changes, below what was written before: for pipes and files."""
     found = read_status(place)
     shown = trouble = ""
     while True:
-        text = _render_status(place, found, output)
-        if _comparable_text(found, text, output) != shown:
+        text = _render_status(place, found, output, name)
+        part = focus_on(found, name).status if name else found
+        if _comparable_text(part, text, output) != shown:
             heading = (
                 "" if not shown or render.is_machine_format(output) else f"\n--- {found['at'][11:19]} UTC\n"
             )
-            render.out(heading + (render.stream_document(found, output) or text))
-            shown = _comparable_text(found, text, output)
+            render.out(heading + (render.stream_document(part, output) or text))
+            shown = _comparable_text(part, text, output)
         time.sleep(WATCH_EVERY_S)
         try:
             found = read_status(place)
@@ -61,27 +64,27 @@ def _append_changes(place: Place, output: render.Format) -> None:
             trouble = stop.sentence
 
 
-def _redraw(place: Place, output: render.Format) -> None:
+def _redraw(place: Place, output: render.Format, name: str) -> None:
     """Show the status in place on a terminal, until Ctrl-C; what was shown last stays there."""
-    text = _render_status(place, read_status(place), output)
+    text = _render_status(place, read_status(place), output, name)
     with render.full_screen() as draw:
         while True:
             draw(text)
             time.sleep(WATCH_EVERY_S)
             try:
-                text = _render_status(place, read_status(place), output)
+                text = _render_status(place, read_status(place), output, name)
             except Stop as stop:
                 text = f"{stop.sentence}\n"
             except NoStore as error:
                 text = f"{error}\n"
 
 
-def _render_status(place: Place, found: Status, output: render.Format) -> str:
+def _render_status(place: Place, found: Status, output: render.Format, name: str) -> str:
     """Render the status for the current screen size."""
     from failover.cli.views.status import show
 
     with explain_status_errors(), redirect_stdout(render.TextPage(render.screen())) as page:
-        show(found, output, authenticated_user(place))
+        show(found, output, authenticated_user(place), name)
     return page.collected()
 
 
@@ -125,9 +128,9 @@ def read_status(place: Place) -> Status:
         raise
 
 
-def healthy(status: Status) -> bool:
-    """Whether `--exit-code` reports the fleet as healthy."""
-    return is_healthy(conditions_of(status, clock.now()))
+def healthy(status: Status, name: str = "") -> bool:
+    """Whether `--exit-code` reports the fleet, or its application or domain `name`, as healthy."""
+    return is_healthy(focus_on(status, name).conditions) and (not name or is_current(status))
 
 
 def without_volatile_fields(value: Any) -> Any:

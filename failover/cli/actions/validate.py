@@ -39,7 +39,8 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
         place, look_for_files=not place.is_pushed, all_problems=True, kinds=GeneratedModels()
     )
     beside = [*result.left_out, *find_ignored_files(policies, result.files, result.manifest_folders)]
-    rows = _live_problems(place, result) if live else []
+    by_controller = live and _is_controllers_policy(place, result)
+    rows = _live_problems(place, result, by_controller=by_controller) if live else []
     problems = [row for row in rows if "rates" not in row]
     found: dict[str, Any] = {
         "generation": result.policy.generation,
@@ -64,13 +65,28 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
         if live and all(item["warning"] for item in problems):
             from failover.controller.diagnostics.live_check import passed_sentence
 
-            checked = policy_of(place) if place.is_pushed else result
+            checked = policy_of(place) if by_controller else result
             render.paragraph(f"live: {passed_sentence(checked.policy)}")
     failed = bool(result.manifest_problems) or any(not item["warning"] for item in problems)
     return exit_codes.ERROR if failed else exit_codes.DONE
 
 
-def _live_problems(place: Place, result: "LoadResult") -> list[dict[str, Any]]:
+def _is_controllers_policy(place: Place, result: "LoadResult") -> bool:
+    """Whether the live checks can use the controller's policy and credentials, because the folder holds the same."""
+    from failover.cli.named_folder import differs_from_controller
+
+    if not (place.is_pushed and place.has_folder):
+        return place.is_pushed
+    if not differs_from_controller(place, result, manifests=True):
+        return True
+    render.print_message(
+        f"{place.policies} differs from the controller's policy, so it is checked from this machine, with the "
+        "credentials that it names. `failover validate --live --policies store:` checks the controller's policy instead"
+    )
+    return False
+
+
+def _live_problems(place: Place, result: "LoadResult", *, by_controller: bool) -> list[dict[str, Any]]:
     import asyncio
 
     from failover.cli.every_controller import live_problems, reported_problems
@@ -80,12 +96,12 @@ def _live_problems(place: Place, result: "LoadResult") -> list[dict[str, Any]]:
     from failover.controller.diagnostics.live_check import check_etcd_members, check_live
     from failover.controller.diagnostics.metrics_checks import check_metrics
 
-    if place.remote is not None:
+    if by_controller and place.remote is not None:
         render.print_message(
             "asking each controller to check the clusters and DNS zones against the active policy"
         )
         return live_problems(place.remote)
-    result = policy_of(place) if place.is_pushed else result
+    result = policy_of(place) if by_controller else result
     seen = _running_status(place, result.policy)
     found = asyncio.run(
         check_live(result.policy, seen, result.manifests.values(), partial(local_document, place))

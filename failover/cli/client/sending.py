@@ -106,7 +106,7 @@ def _wait_for_answer(state: Path, connection: _UnixConnection) -> None:
     missed = 0
     while not select.select([connection.sock], [], [], PING_INTERVAL_S)[0]:
         try:
-            print_inventory_wait(_ping(state))
+            print_inventory_wait(_ping(state).get("first_readings", 0))
             missed = 0
         except Unreachable:
             missed += 1
@@ -130,8 +130,15 @@ def _wait_for_controller(state: Path) -> None:
         time.sleep(0.2)
 
 
-def _ping(state: Path) -> int:
-    """Return how many clusters await their first inventory. An error reply also proves that the controller runs.
+def greet_controller(state: Path) -> dict[str, Any] | None:
+    """Return the local controller's answer to a ping, or None if no controller answers."""
+    with suppress(Unreachable):
+        return None if state in _NOT_ANSWERING else _ping(state)
+    return None
+
+
+def _ping(state: Path) -> dict[str, Any]:
+    """Return the controller's answer, which an older one leaves empty. An error reply also proves that the controller runs.
 
     Raises Unreachable.
     """
@@ -139,9 +146,9 @@ def _ping(state: Path) -> int:
     try:
         connection.request("GET", "/")
         answer = connection.getresponse().read()
-        with suppress(ValueError, LookupError, TypeError):
-            return int(json.loads(answer)["first_readings"])
-        return 0
+        with suppress(ValueError, TypeError):
+            return dict(json.loads(answer))
+        return {}
     except TimeoutError:
         raise Unreachable(f"no response within {FIRST_BYTE_S:g} s") from None
     except (OSError, http.client.HTTPException) as error:

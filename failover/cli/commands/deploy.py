@@ -6,7 +6,7 @@ import typer
 
 from failover.cli import render
 from failover.cli.app import (
-    LOOK_PANEL,
+    DEPLOY_PANEL,
     MOVE_PANEL,
     ConnectionDrain,
     KubeconfigOption,
@@ -54,7 +54,7 @@ Strict = Annotated[
 ]
 
 
-@app.command(rich_help_panel=MOVE_PANEL)
+@app.command(rich_help_panel=DEPLOY_PANEL)
 @run_command
 def deploy(
     move: MoveCommand,
@@ -115,7 +115,7 @@ def sync(
     )
 
 
-@app.command(rich_help_panel=MOVE_PANEL)
+@app.command(rich_help_panel=DEPLOY_PANEL)
 @run_command
 def delete(
     move: MoveCommand,
@@ -143,7 +143,7 @@ def delete(
     )
 
 
-@app.command(rich_help_panel=MOVE_PANEL)
+@app.command(rich_help_panel=DEPLOY_PANEL)
 @run_command
 def prune(
     move: MoveCommand,
@@ -174,7 +174,7 @@ def prune(
     )
 
 
-@app.command(rich_help_panel=LOOK_PANEL)
+@app.command(rich_help_panel=DEPLOY_PANEL)
 def diff(
     application: ApplicationNames = None,
     adopt: AdoptObjects = False,
@@ -197,7 +197,7 @@ def diff(
         raise Stop(REFUSED)
 
 
-@app.command(rich_help_panel=LOOK_PANEL)
+@app.command(rich_help_panel=DEPLOY_PANEL)
 def get(
     application: ApplicationNames = None,
     owed: Annotated[

@@ -45,11 +45,14 @@ def _send(
     route: api.Route[api.OnTarget], target: str, reason: str, place: Place, *, identity: bool = False
 ) -> None:
     from failover.cli.client.sending import command
+    from failover.cli.named_folder import warn_if_unused, warning_on_refusal
 
-    answer = command(place, route, api.OnTarget(target=target, reason=reason, identity=identity))
+    with warning_on_refusal(place):
+        answer = command(place, route, api.OnTarget(target=target, reason=reason, identity=identity))
     for warning in answer.get("warnings", ()):
         render.print_message(f"! {warning}")
     render.print_message(_describe_result(route.name, answer))
+    warn_if_unused(place)
 
 
 def _describe_result(verb: str, answer: dict[str, Any]) -> str:

@@ -8,7 +8,7 @@ from typing import Annotated, Any
 import typer
 
 from failover.cli import exit_codes, render
-from failover.cli.app import SETUP_PANEL, Output, app, lab_app
+from failover.cli.app import PRACTICE_PANEL, Output, app, lab_app
 from failover.cli.directories import chosen_context
 from failover.cli.exit_codes import Stop
 
@@ -154,10 +154,11 @@ def lab_fault(
         str,
         typer.Argument(
             metavar="TARGET",
-            help="What to break: usually a domain. For `path`: vantage:domain. For `name-server`: primary "
+            help="What to break: usually a domain, such as north or region/north. For `path`: vantage:domain. For `name-server`: primary "
             "or secondary. For `dns-provider`: a provider, such as route53.",
+            show_default=False,
         ),
-    ],
+    ] = "",
     off: Annotated[bool, typer.Option("--off", help="End the fault.")] = False,
     option: Annotated[
         list[str] | None,
@@ -175,9 +176,16 @@ def lab_fault(
         ),
     ] = Path("failover-lab"),
 ) -> None:
-    """Switch a fault on or off in a running lab."""
+    """Switch a fault on or off in a running lab. A domain alone, such as `region/north`, is lost entirely."""
     from failover.lab.fault_requests import exported_lab, switch_fault
 
+    if not target:
+        if "/" not in fault:
+            raise Stop(
+                exit_codes.USAGE,
+                "name a fault and its target, such as `gray north`, or a domain to lose, such as `region/north`",
+            )
+        fault, target = "region" if fault.startswith("region/") else "datacenter", fault
     source = context.get_parameter_source("directory")
     if source is None or source.name == "DEFAULT":
         context_of_lab = chosen_context()
@@ -286,7 +294,7 @@ FullFleets = Annotated[
 ]
 
 
-@app.command("simulate", rich_help_panel=SETUP_PANEL)
+@app.command("simulate", rich_help_panel=PRACTICE_PANEL)
 def simulate(
     seeds: Annotated[
         str | None,

@@ -30,7 +30,14 @@ from failover.model import api
 
 Q = TypeVar("Q", bound=api.OnRun)
 KINDS = ("evacuation", "drain", "failback", "steering")
-RunArgument = Annotated[str, typer.Argument(metavar="RUN")]
+RunArgument = Annotated[
+    str,
+    typer.Argument(
+        metavar="RUN",
+        help="A run's ID, its domain, or `last`. Not needed if only one run is possible.",
+        show_default=False,
+    ),
+]
 MovesOption = Annotated[
     int,
     typer.Option(
@@ -79,7 +86,9 @@ def plan(
     """Show what would be moved away from a domain, and why. Changes nothing.
 
     The exit code is 4 if a safety rule refuses the plan.
+    On the machine of a controller that reads a folder, `--policies` shows the plan by another folder.
     """
+    from failover.cli.named_folder import warn_if_unused
     from failover.cli.planfile import write_plan
     from failover.cli.run_plan import plan_of_run, plan_only
     from failover.cli.suggestions import one_of
@@ -95,6 +104,7 @@ def plan(
         )
     if of_run:
         answer = plan_of_run(place, of_run)
+        warn_if_unused(place)
     else:
         request = api.Planning(
             kind="rebalance" if rebalance else one_of("--kind", kind, KINDS),
@@ -105,7 +115,7 @@ def plan(
             moves=moves,
             **connection_fields(connection_drain, keep_running=keep_running),
         )
-        answer = plan_only(place, request)
+        answer = plan_only(place, request, by_named_folder=True)
     show_plan(answer, output)
     if out is not None:
         write_plan(answer, out)
@@ -218,7 +228,7 @@ def rebalance(
 
 @app.command(rich_help_panel=MOVE_PANEL)
 def approve(
-    run: RunArgument,
+    run: RunArgument = "",
     reason: Reason = "",
     yes: Yes = False,
     wait: WaitOption = True,
@@ -227,10 +237,12 @@ def approve(
     take_over: TakeOver = False,
 ) -> None:
     """Show the plan of a run that waits for approval, and start it."""
+    from failover.cli.actions.history import choose_run
     from failover.cli.run_plan import confirm, plan_of_run
     from failover.cli.views.plan import domain_of, show_plan
 
     place = place_of(state, policies, take_over)
+    run = choose_run(place, run, ["awaiting-approval"], "waits for approval")
     answer = plan_of_run(place, run)
     if answer["run"]["state"] != "awaiting-approval":
         raise Stop(exit_codes.USAGE, f"run {run} is not waiting for approval: it is {answer['run']['state']}")
@@ -251,18 +263,24 @@ def _act_on_run(route: api.Route[Q], request: Q, place: Place, *, wait: bool) ->
     raise Stop(finish(place, answer, wait=wait, verb=route.name, after=head))
 
 
-def _make_run_action(route: api.Route[api.OnRun]) -> Callable[..., None]:
+def _make_run_action(
+    route: api.Route[api.OnRun], states: tuple[str, ...], described: str
+) -> Callable[..., None]:
     def act_on_run(
-        run: RunArgument,
+        run: RunArgument = "",
         reason: Reason = "",
         wait: WaitOption = True,
         state: State = None,
         policies: Policies = None,
         take_over: TakeOver = False,
     ) -> None:
+        from failover.cli.actions.history import choose_run
         from failover.cli.policy_source import secrets_for_run
 
-        place, request = place_of(state, policies, take_over), api.OnRun(run=run, reason=reason)
+        place, typed = place_of(state, policies, take_over), run
+        if (run := choose_run(place, typed, states, described)) != typed:
+            render.print_message(f"{route.name} {run}")
+        request = api.OnRun(run=run, reason=reason)
         if route is api.RESUME_RUN and (found := secrets_for_run(place, run)):
             request = api.OnRun(run=run, reason=reason, secrets=found)
         _act_on_run(route, request, place, wait=wait)
@@ -274,9 +292,9 @@ app.command(
     "abort",
     rich_help_panel=MOVE_PANEL,
     help="Stop a run for good at the next safe point. Replicas that it added stay.",
-)(_make_run_action(api.ABORT))
+)(_make_run_action(api.ABORT, ("awaiting-approval", "running", "halted"), "can be aborted"))
 app.command(
     "resume-run",
     rich_help_panel=MOVE_PANEL,
     help="Continue a run that is halted, or whose controller is gone.",
-)(_make_run_action(api.RESUME_RUN))
+)(_make_run_action(api.RESUME_RUN, ("running", "halted"), "can be resumed"))

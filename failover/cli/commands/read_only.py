@@ -1,5 +1,7 @@
 """The read-only commands: `status`, `explain`, `history`, `audit`, `probe`."""
 
+import sys
+from datetime import UTC, datetime
 from typing import Annotated
 
 import typer
@@ -8,10 +10,19 @@ from failover.cli import render
 from failover.cli.app import LOOK_PANEL, Output, Policies, State, app, audit_app
 from failover.cli.directories import place_of
 from failover.cli.exit_codes import Stop
+from failover.cli.periods import parse_moment
 
 
 @app.command(rich_help_panel=LOOK_PANEL)
 def status(
+    name: Annotated[
+        str,
+        typer.Argument(
+            metavar="APPLICATION|DOMAIN",
+            help="Show only what concerns this one. Default: the whole fleet.",
+            show_default=False,
+        ),
+    ] = "",
     state: State = None,
     output: Output = render.Format.TABLE,
     watch: Annotated[bool, typer.Option("-w", "--watch", help="Keep updating until Ctrl-C.")] = False,
@@ -22,7 +33,7 @@ def status(
     """Show current problems, runs in progress, and decisions that wait for you. Works without a controller too."""
     from failover.cli.actions.status import status as show
 
-    show(place_of(state), output=output, watch=watch, exit_code=exit_code)
+    show(place_of(state), output=output, watch=watch, exit_code=exit_code, name=name)
 
 
 @app.command(rich_help_panel=LOOK_PANEL)
@@ -44,20 +55,38 @@ def explain(
 
 @app.command(rich_help_panel=LOOK_PANEL)
 def history(
+    context: typer.Context,
     state: State = None,
     output: Output = render.Format.TABLE,
-    limit: Annotated[int, typer.Option("--limit", "-n", min=1, max=1000)] = 20,
+    limit: Annotated[
+        int,
+        typer.Option(
+            "--limit", "-n", min=1, max=1000, help="Only the newest N. With --since, all by default."
+        ),
+    ] = 20,
+    since: Annotated[
+        str | None,
+        typer.Option(
+            "--since",
+            metavar="WHEN",
+            help="Only from then on: 12h, 90d, 2026-10-01 or 2026-10-01T22:00 (UTC).",
+        ),
+    ] = None,
     incidents: Annotated[bool, typer.Option("--incidents", help="List incidents instead of runs.")] = False,
 ) -> None:
     """List past runs or incidents, the newest last."""
+    start = None if since is None else parse_moment(since, datetime.now(UTC))
+    source = context.get_parameter_source("limit")
+    if start is not None and source is not None and source.name == "DEFAULT":
+        limit = sys.maxsize
     if incidents:
         from failover.cli.actions.incidents import show_incidents
 
-        show_incidents(place_of(state), limit, output)
+        show_incidents(place_of(state), limit, output, start)
     else:
         from failover.cli.actions.history import show_history
 
-        show_history(place_of(state), limit, output)
+        show_history(place_of(state), limit, output, start)
 
 
 @audit_app.command("verify")
@@ -86,7 +115,7 @@ def audit_verify(
 def audit_show(
     state: State = None,
     output: Output = render.Format.TABLE,
-    run: Annotated[str | None, typer.Option("--run", help="Only this run.")] = None,
+    run: Annotated[str | None, typer.Option("--run", metavar="RUN", help="Only this run.")] = None,
     limit: Annotated[int, typer.Option("--limit", "-n", min=1, max=100_000)] = 50,
 ) -> None:
     """List journal entries: who changed what, when and why."""

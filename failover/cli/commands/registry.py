@@ -4,13 +4,13 @@ import copy
 import os
 import sys
 from importlib import import_module
-from typing import Any
+from typing import Annotated, Any
 
 import typer
 from typer.main import get_command, get_command_name
 
 from failover.cli import exit_codes
-from failover.cli.app import HELP_OPTIONS, app
+from failover.cli.app import COMMON_PANEL, HELP_OPTIONS, app
 
 # typer carries a click of its own and exports BadParameter only; its base is every error of the command line.
 UsageError: Any = typer.BadParameter.__mro__[1]
@@ -36,18 +36,33 @@ REGISTERED = tuple(
         "zones",
     )
 )
-"""Importing a group registers its commands; `failover --help` lists the groups in this order."""
+"""Importing a group registers its commands; each panel of `failover --help` lists the groups in this order."""
 LONG_RUNNING_COMMANDS = ("run", "vantage", "heartbeat", "dashboard")
 COMPLETION = ("--show-completion", "--install-completion")
 
 
+@app.command("help", rich_help_panel=COMMON_PANEL)
+def show_help(
+    context: typer.Context,
+    command: Annotated[list[str] | None, typer.Argument(metavar="COMMAND", show_default=False)] = None,
+) -> None:
+    """Explain a command, or list all commands."""
+    words = [*(command or ()), "--help"]
+    _build(narrowed_to(words[0]))(words, prog_name=context.find_root().info_name, standalone_mode=False)
+
+
 def run(name: str) -> int:
     """Run the command line as this program; returns the exit code. Stop and our own errors pass through."""
-    frame = app if _is_shell_completion(name) else narrowed_to(sys.argv[1] if sys.argv[1:] else "")
+    if _is_shell_completion(name):
+        from failover.cli.completion import add_name_completion, take_typed_words
+
+        first, *rest = take_typed_words() or [""]
+        command = _build(narrowed_to(first) if rest else app)
+        add_name_completion(command)
+    else:
+        command = _build(narrowed_to(sys.argv[1] if sys.argv[1:] else ""))
     try:
-        result = _bind_env_variables(_hide_flag_metavars(get_command(frame)))(
-            prog_name=_program_name(name), standalone_mode=False
-        )
+        result = command(prog_name=_program_name(name), standalone_mode=False)
     except UsageError as error:
         error.message = str(error.message).replace("Value error, ", "")
         error.show()
@@ -55,6 +70,10 @@ def run(name: str) -> int:
     except typer.Abort:
         return exit_codes.INTERRUPTED
     return int(result) if isinstance(result, int) else exit_codes.DONE
+
+
+def _build(frame: typer.Typer) -> Any:
+    return _bind_env_variables(_hide_flag_metavars(get_command(frame)))
 
 
 def _hide_flag_metavars(command: Any) -> Any:
@@ -88,7 +107,6 @@ def narrowed_to(word: str) -> typer.Typer:
         for item in app.registered_commands
         if item.callback and (item.name or get_command_name(item.callback.__name__)) == word
     ]
-    narrow.callback()(lambda: None)  # without a callback, typer takes a single command for the program itself
     return narrow if narrow.registered_groups or narrow.registered_commands else app
 
 

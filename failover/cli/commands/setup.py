@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from failover.cli import exit_codes, render
+from failover.cli import advice, exit_codes, render
 from failover.cli.app import (
     SETUP_PANEL,
     HealthAddress,
@@ -18,6 +18,7 @@ from failover.cli.app import (
     StoreCert,
     StoreKey,
     app,
+    print_version,
 )
 from failover.cli.directories import place_of, policy_directory, state_directory
 from failover.cli.exit_codes import Stop
@@ -254,6 +255,9 @@ def vantage_token(
 
 @app.command(rich_help_panel=SETUP_PANEL)
 def validate(
+    folder: Annotated[
+        Path | None, typer.Argument(metavar="FOLDER", help="The same as --policies.", show_default=False)
+    ] = None,
     policies: Policies = None,
     live: Annotated[
         bool,
@@ -268,7 +272,10 @@ def validate(
     """Check the policy files, and say how fast a failover would be with them."""
     from failover.cli.actions.validate import validate as check
 
-    raise Stop(check(place_of(state, policies), live=live, output=output))
+    if folder and policies and folder != policies:
+        raise Stop(exit_codes.USAGE, "name the folder once: either as FOLDER or with --policies")
+    advice.remember("--policies", str(folder or ""))
+    raise Stop(check(place_of(state, folder or policies), live=live, output=output))
 
 
 @app.command(rich_help_panel=SETUP_PANEL)
@@ -313,6 +320,4 @@ def schema() -> None:
 @app.command(rich_help_panel=SETUP_PANEL)
 def version() -> None:
     """Print the version."""
-    from importlib.metadata import version as version_of
-
-    render.line(version_of("failover"))
+    print_version()

@@ -4,6 +4,7 @@
 no records.
 """
 
+from pathlib import Path
 from typing import Annotated
 
 import typer
@@ -22,12 +23,22 @@ from failover.cli.app import (
     dns_app,
 )
 from failover.cli.commands.move_factory import make_move_command
-from failover.cli.directories import place_of
+from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
 
 ZoneArgument = Annotated[str, typer.Argument(metavar="ZONE", help="The zone's name in the policy.")]
 ZoneArguments = Annotated[list[str] | None, typer.Argument(metavar="ZONE", help="Default: all zones.")]
+
+
+def _zone_place(state: Path | None, policies: Path | None) -> Place:
+    """For commands that ask the DNS provider by the folder's policy, unless the policy was pushed."""
+    from failover.cli.named_folder import warn_if_unused
+
+    place = place_of(state, policies)
+    if place.is_pushed:
+        warn_if_unused(place)
+    return place
 
 
 @dns_app.command("status")
@@ -40,7 +51,7 @@ def dns_status(
     """Show each zone: provider, records that lock out former leaders, changes made outside failover, failing name servers, keys, quota."""
     from failover.cli.actions.zones import show_status
 
-    raise Stop(show_status(place_of(state, policies), list(zones or ()), output))
+    raise Stop(show_status(_zone_place(state, policies), list(zones or ()), output))
 
 
 @dns_app.command("verify")
@@ -53,7 +64,7 @@ def dns_verify(
     """Query every name server and resolver, and exit with 3 if an answer differs from what the zone should hold."""
     from failover.cli.actions.zones import show_verification
 
-    raise Stop(show_verification(place_of(state, policies), list(zones or ()), output))
+    raise Stop(show_verification(_zone_place(state, policies), list(zones or ()), output))
 
 
 @dns_app.command("discover")
@@ -70,7 +81,7 @@ def dns_discover(
     """
     from failover.cli.actions.zones import show_discovery
 
-    show_discovery(place_of(state, policies), zone, output)
+    show_discovery(_zone_place(state, policies), zone, output)
 
 
 @dns_app.command("selftest")
@@ -88,7 +99,7 @@ def dns_selftest(
     """
     from failover.cli.actions.selftest import run_selftest
 
-    raise Stop(run_selftest(place_of(state, policies), zone, yes=yes, output=output))
+    raise Stop(run_selftest(_zone_place(state, policies), zone, yes=yes, output=output))
 
 
 @dns_app.command("history")
@@ -102,7 +113,7 @@ def dns_history(
     """List every change of DNS records: when, from what to what, and by which run."""
     from failover.cli.actions.zones import show_history
 
-    show_history(place_of(state, policies), name, limit, output)
+    show_history(_zone_place(state, policies), name, limit, output)
 
 
 @dns_app.command("plan")
@@ -146,9 +157,11 @@ def dns_release(
 ) -> None:
     """Stop managing a DNS name that was removed from the policy, and leave its records unchanged."""
     from failover.cli.client.sending import command
+    from failover.cli.named_folder import warn_if_unused
     from failover.model.records import label_of
 
     place = place_of(state, policies, take_over)
+    warn_if_unused(place)
     answer = command(place, api.NAME_RELEASE, api.OfName(name=name, reason=reason))
     if render.data({key: answer[key] for key in ("name", "released")}, output):
         return
@@ -185,7 +198,7 @@ def dns_prepare(
     from failover.cli.prepare_checks import prepare_checks
     from failover.cli.run_plan import NOTHING_CHANGED, move
 
-    found = prepare_checks(place_of(state, policies), zone, yes=yes)
+    found = prepare_checks(_zone_place(state, policies), zone, yes=yes)
     if not found["applications"]:
         render.data(found, output)
         raise Stop(exit_codes.DONE)

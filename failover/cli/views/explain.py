@@ -5,6 +5,7 @@ from typing import Any
 
 from failover.cli import clock, exit_codes, render
 from failover.cli.exit_codes import Stop
+from failover.cli.refusals import evidence_lines
 from failover.cli.views.ages import age, with_age
 from failover.cli.views.journal_text import overriding, workload
 from failover.cli.views.loads import ASSUMED_HINT, present_load_lines
@@ -13,7 +14,7 @@ from failover.cli.views.status_tables import cordons_of, replicas, stale_warning
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
 from failover.model.reasons import if_rebuilt
-from failover.model.text import run_kind_text, without_name
+from failover.model.text import counted, run_kind_text, without_name
 from failover.model.user import User
 from failover.status.causes import causes_of
 from failover.status.condition import Shown
@@ -197,10 +198,10 @@ def _describe_loss(item: Row, when: str) -> str:
         )
     waiting = item.get("waiting", 0)
     told = (
-        f"{item['unplaced']} replicas could not be placed, {item['shed']} "
-        "lower-priority replicas would be stopped to free capacity"
+        f"{counted(item['unplaced'], 'replica')} could not be placed, "
+        f"{counted(item['shed'], 'lower-priority replica')} would be stopped to free capacity"
     )
-    told += f", {waiting} replicas would wait for an operator" if waiting else ""
+    told += f", {counted(waiting, 'replica')} would wait for an operator" if waiting else ""
     return f"If {where} were lost: {told} {source}."
 
 
@@ -243,7 +244,7 @@ def _show_cluster(status: Status, item: ClusterRow) -> None:
         )
     for found in item["duplicates"]:
         render.paragraph(
-            f"{found['replicas']} replicas run in this cluster again, although run {found['run']} replaced them "
+            f"this cluster runs {counted(found['replicas'], 'replica')} again, which run {found['run']} replaced "
             f"elsewhere; no replicas are removed until you run `failover failback {found['domain']}`",
             indent="  ",
         )
@@ -300,7 +301,8 @@ def _what_would_change(item: ClusterRow) -> str:
     verdict = item["verdict"]
     if verdict == "HEALTHY":
         quorum = item["signals"][0]["quorum"] if item["signals"] else "a quorum of"
-        return f"{quorum} vantages outside the cluster's region see the data plane down, and none sees it up"
+        voters, see = ("1 vantage", "sees") if quorum == 1 else (f"{quorum} vantages", "see")
+        return f"{voters} outside the cluster's region {see} the data plane down, and none sees it up"
     if verdict in ("CONTROL_PLANE_DOWN", "CONTROL_PLANE_UNKNOWN"):
         return "the cluster's data plane would have to fail as well; a failed API server alone never causes a failover"
     if verdict == "PATH_PROBLEM":
@@ -453,5 +455,5 @@ def _show_refusal(item: RefusalRow, domain: str) -> None:
     override = f" (to evacuate anyway: `{command}`)" if item["overridable"] else ""
     render.paragraph(f"{about}{item['code']}: {item['sentence']}{override}", indent="  ")
     rules_told = unexplained_overrides([override], f"{item['code']}: {item['sentence']}")
-    for fact in (*item["evidence"], *rules_told):
+    for fact in (*evidence_lines(item["sentence"], item["evidence"]), *rules_told):
         render.paragraph(fact, indent="    ")

@@ -1,8 +1,9 @@
 """Lays out `failover status` on one screen: the effect on clients, the causes, the affected applications, a count of the rest."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
-from failover.cli import clock, render
+from failover.cli import render
 from failover.cli.advice import with_target
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.ages import age
@@ -15,15 +16,18 @@ from failover.cli.views.status_entries import (
     without_restatements,
     wrap_text,
 )
-from failover.cli.views.status_tables import headline_colour, show_wide
-from failover.model.text import counted, one_line
+from failover.cli.views.status_focus import Focus, focus_on
+from failover.cli.views.status_safety import safety_line
+from failover.cli.views.status_tables import headline_colour, show_part_tables, show_wide
+from failover.model.text import counted, join_abbreviated, one_line
 from failover.model.user import User
-from failover.status.causes import IncidentCause, causes_of
+from failover.status.attribution import failing_clusters
 from failover.status.condition import Condition, Rank, Shown
-from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.headline import effect_of, headline_of
 from failover.status.of_databases import NO_WRITER
+from failover.status.outages import NOT_SERVING
+from failover.status.service_texts import is_failing
 from failover.status.times import is_current, seconds_of
 
 NOTES_SHOWN = 3
@@ -32,25 +36,38 @@ TEXT_LINES_MAX = 6
 LEADER_WIDTH = 30
 
 
-def show(status: Status, output: render.Format, user: User | None = None) -> None:
-    """Write the status. `user`: the authenticated user, if any, whose role decides which commands are offered."""
-    if render.data(status, output):
+def show(status: Status, output: render.Format, user: User | None = None, name: str = "") -> None:
+    """Write the status, or its part about the application or domain `name`.
+
+    `user`: the authenticated user, if any, whose role decides which commands are offered.
+    """
+    if render.is_machine_format(output):
+        render.data(focus_on(status, name).status if name else status, output)
         return
-    if output is render.Format.WIDE:
+    is_wide = output is render.Format.WIDE
+    if is_wide and not name:
         show_wide(status, user)
         return
-    for text in _screen_lines(status, user, render.screen()):
+    focus, screen = focus_on(status, name), render.screen()
+    for text in _screen_lines(
+        status, focus, user, replace(screen, rows=None) if is_wide else screen, all_notes=is_wide
+    ):
         render.line(text)
+    if is_wide:
+        show_part_tables(status, focus.status)
 
 
-def _screen_lines(status: Status, user: User | None, screen: render.Screen) -> list[str]:
-    conditions = conditions_of(status, clock.now())
-    causes = causes_of(status, conditions)
+def _screen_lines(
+    status: Status, focus: Focus, user: User | None, screen: render.Screen, *, all_notes: bool
+) -> list[str]:
+    conditions, causes = focus.conditions, focus.causes
     top = [
         render.paint(line, text.colour, screen)
-        for text in _headlines(status, conditions, causes)
+        for text in _headlines(status, focus)
         for line in wrap_text(text, screen.columns)
     ]
+    if not causes and not focus.causes_elsewhere:
+        top += wrap_text(safety_line(focus.status, focus.name), screen.columns)
     entries = cause_entries(status, causes, user)
     offered = {one.command for one in entries}
     entries = [with_short_refusal(status, *pair, causes) for pair in zip(entries, causes, strict=True)]
@@ -58,29 +75,40 @@ def _screen_lines(status: Status, user: User | None, screen: render.Screen) -> l
     entries += (one for one in activities if one.command not in offered)
     told = {one.condition for one in entries}
     notes = [one for one in conditions if one.shown is not Shown.NOWHERE and one not in told]
-    if not causes:
-        entries += [ScreenEntry(mark="!", text=one.sentence) for one in notes[:NOTES_SHOWN]]
-        notes = notes[NOTES_SHOWN:]
+    notes_shown = len(notes) if all_notes else 0 if causes else NOTES_SHOWN
+    entries += [ScreenEntry(mark="!", text=one.sentence) for one in notes[:notes_shown]]
+    notes = notes[notes_shown:]
     fleet = wrap_text(_fleet_line(status), screen.columns, lines_max=1)
     # Three empty lines, the table's headings, the last line and the shell's prompt.
-    spare = None if screen.rows is None else screen.rows - len(top) - len(fleet) - 6
+    spare = (
+        None
+        if screen.rows is None
+        else screen.rows - len(top) - len(fleet) - 6 - bool(focus.causes_elsewhere)
+    )
     blocks = _fit(entries, screen, None if spare is None else spare - TABLE_ROWS_MIN)
     body = [line for block in blocks for line in block]
     table, listed = application_lines(
-        status,
-        affected_applications(status, causes) or status["applications"],
+        focus.status,
+        affected_applications(focus.status, causes) or focus.status["applications"],
         causes[: len(blocks)],
         screen,
         rows_max=TABLE_ROWS_MAX if spare is None else max(1, min(TABLE_ROWS_MAX, spare - len(body))),
     )
     rest = {
         "cause": len(causes[len(blocks) :]),
-        "application": len(status["applications"]) - listed,
+        "application": len(focus.status["applications"]) - listed,
         "note": len(notes) + len(entries[max(len(blocks), len(causes)) :]),
     }
     counts = ", ".join(counted(number, f"more {noun}") for noun, number in rest.items() if number)
-    last = f"{counts or 'Details'}: {with_target('failover status -o wide')}"
-    return [*(line for part in (top, body, table) if part for line in (*part, "")), *fleet, last]
+    details = (
+        f"failover explain {focus.name}"
+        if all_notes
+        else " ".join(filter(None, ("failover status", focus.name, "-o wide")))
+    )
+    last = [f"{counts or 'Details'}: {with_target(details)}"]
+    if focus.causes_elsewhere:
+        last.append(f"{counted(focus.causes_elsewhere, 'cause')} elsewhere: {with_target('failover status')}")
+    return [*(line for part in (top, body, table) if part for line in (*part, "")), *fleet, *last]
 
 
 def _fit(entries: Sequence[ScreenEntry], screen: render.Screen, spare: int | None) -> list[list[str]]:
@@ -103,22 +131,40 @@ def _fit(entries: Sequence[ScreenEntry], screen: render.Screen, spare: int | Non
     return blocks
 
 
-def _headlines(
-    status: Status, conditions: Sequence[Condition], causes: Sequence[IncidentCause]
-) -> list[Coloured]:
+def _headlines(status: Status, focus: Focus) -> list[Coloured]:
+    conditions = focus.conditions
     word, sentence = headline_of(status, conditions)
-    if any(one.rank is not Rank.NONE for one in conditions):
-        sentence = effect_of(status, causes)
+    if focus.name:
+        sentence = f"{focus.name}: {_effect_within(focus)}"
+    elif any(one.rank is not Rank.NONE for one in conditions):
+        sentence = effect_of(status, focus.causes)
     if not is_current(status):
         old = age(status["at"])
         return [
             Coloured(f"STALE: this status is {old} old. What clients get now is unknown.", Colour.RED),
             Coloured(f"Last known: {word}: {sentence}", Colour.YELLOW),
         ]
-    if began := _failing_since(status, conditions):
-        again = _failing_again_since(status, began)
+    # An incident's times are those of the whole fleet.
+    timed: Status = {**focus.status, "incidents": []} if focus.name else status
+    if began := _failing_since(timed, conditions):
+        again = _failing_again_since(timed, began)
         sentence += f" Began {age(began)} ago{f', and again {age(again)} ago' if again else ''}."
     return [Coloured(f"{word}: {sentence}", headline_colour(word, conditions))]
+
+
+def _effect_within(focus: Focus) -> str:
+    """Like `effect_of`, but first says which of a domain's clusters do not serve."""
+    clusters = focus.status["clusters"]
+    down = [cluster["name"] for cluster in clusters if cluster["verdict"] in NOT_SERVING]
+    if "/" not in focus.name or not down:
+        return effect_of(focus.status, focus.causes)
+    sentence = f"{join_abbreviated(down, 3)} {'do' if down[1:] else 'does'} not serve."
+    fails = any(is_failing(row) or failing_clusters(row) for row in focus.status["applications"])
+    return (
+        f"{sentence} {effect_of(focus.status, focus.causes)}"
+        if fails or len(down) < len(clusters)
+        else sentence
+    )
 
 
 def _failing_since(status: Status, conditions: Sequence[Condition]) -> str | None:

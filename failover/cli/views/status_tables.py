@@ -9,6 +9,7 @@ from failover.cli import clock, render
 from failover.cli.render import Colour, Coloured
 from failover.cli.views import databases
 from failover.cli.views.ages import age
+from failover.cli.views.status_safety import safety_line
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
 from failover.model.reasons import if_rebuilt
@@ -16,10 +17,10 @@ from failover.model.records import label_of
 from failover.model.text import run_kind_text, without_name
 from failover.model.user import User
 from failover.status import drill_texts
-from failover.status.condition import Condition, Rank, Shown
+from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import conditions_of
 from failover.status.controller_rows import EtcdMemberRow
-from failover.status.document import ClusterRow, RunRow, ScheduleRow, Status
+from failover.status.document import ApplicationRow, ClusterRow, RunRow, ScheduleRow, Status
 from failover.status.headline import headline_of
 from failover.status.of_automation import reason_suffix, stale_sentence
 from failover.status.off_target import format_ready_and_target
@@ -96,7 +97,11 @@ class QuotedErrors:
 def show_wide(status: Status, user: User | None) -> None:
     errors = QuotedErrors(status)
     _summary(status, user, errors)
-    tables = [_cluster_table(status), _application_table(status), *_other_tables(status)]
+    tables = [
+        _cluster_table(status, status["clusters"]),
+        _application_table(status, status["applications"]),
+        *_other_tables(status),
+    ]
     if instances := databases.member_rows(status, status.get("databases", ())):
         tables.insert(2, Table(headings=databases.HEADINGS, rows=instances))
     for table in tables:
@@ -112,6 +117,20 @@ def show_wide(status: Status, user: User | None) -> None:
         members = (f"{one['name'] or one['address']} {_member_state(one)}" for one in status["members"])
         render.paragraph(f"Controllers: {', '.join(states)}")
         render.paragraph(f"etcd: {', '.join(members)}")
+
+
+def show_part_tables(status: Status, part: Status) -> None:
+    """Write the tables of the clusters, applications and runs that `part` has."""
+    names = {row["name"] for row in part["applications"]}
+    applications = [row for row in status["applications"] if row["name"] in names]
+    for table in (
+        _cluster_table(status, part["clusters"]),
+        _application_table(status, applications),
+        run_table(part["runs"]),
+    ):
+        if table.rows:
+            render.line()
+            table.write(wide=True)
 
 
 def _member_state(member: EtcdMemberRow) -> str:
@@ -148,6 +167,8 @@ def _summary(status: Status, user: User | None, errors: QuotedErrors) -> None:
     conditions = conditions_of(status, clock.now())
     for sentence in headlines(status, conditions):
         render.paragraph(Coloured(errors.once(sentence), sentence.colour))
+    if all(one.severity is Severity.INFO for one in conditions):
+        render.paragraph(safety_line(status))
     leader = status["leader"]
     render.paragraph(
         f"fleet {status['fleet']}, policy {status['generation']}, leader {leader.get('holder') or '-'} "
@@ -204,7 +225,7 @@ def cordons_of(status: Status, targets: list[str]) -> list[str]:
     ]
 
 
-def _cluster_table(status: Status) -> Table:
+def _cluster_table(status: Status, clusters: Sequence[ClusterRow]) -> Table:
     moved = {
         name: item for item in outages(status) if item.over and not item.application for name in item.clusters
     }
@@ -222,7 +243,7 @@ def _cluster_table(status: Status) -> Table:
             item["fence"],
             "; ".join(_cluster_notes(status, item, moved.get(item["name"]))),
         ]
-        for item in status["clusters"]
+        for item in clusters
     ]
     headings = [
         "PROVIDER",
@@ -275,10 +296,10 @@ def service_word(word: str) -> str:
     return Coloured(word, colours[word]) if word in colours else word
 
 
-def _application_table(status: Status) -> Table:
+def _application_table(status: Status, applications: Sequence[ApplicationRow]) -> Table:
     rows = []
     old = [] if is_current(status) else [age(inspected_at(status))]
-    for item in status["applications"]:
+    for item in applications:
         whole = item["ready"] >= item["wanted"] and not item.get("unread")
         counts = f"{item['ready']}/{item['wanted']}{UNKNOWN_PART if item.get('unread') else ''}"
         beside = format_ready_and_target(status, item)
@@ -351,13 +372,14 @@ def run_table(runs: Sequence[RunRow]) -> Table:
             state_of_run(item),
             f"{item['changes_done']}/{item['changes']}",
             item["actor"],
-            f"{age(item['opened_at'])} ago",
+            _minute(item["opened_at"]),
+            age(item["opened_at"]),
             _note_on_run(item),
         ]
         for item in runs
     ]
-    headings = ["RUN", "KIND", "DOMAIN", "STATE", "CHANGES", "BY", "OPENED", "NOTE"]
-    return Table(headings=headings, rows=rows, optional=("KIND", "BY", "OPENED"))
+    headings = ["RUN", "KIND", "DOMAIN", "STATE", "CHANGES", "BY", "OPENED (UTC)", "AGE", "NOTE"]
+    return Table(headings=headings, rows=rows, optional=("KIND", "BY", "AGE", "CHANGES"))
 
 
 def state_of_run(run: Mapping[str, Any]) -> str:
