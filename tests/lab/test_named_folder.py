@@ -94,7 +94,7 @@ def test_a_remote_command_says_which_policy_it_used(laptop: Laptop, other: Path,
     assert f"{WARNING} {other}: they differ" in said_by(laptop, f"{name} {arguments} --policies {other}")
 
 
-def test_the_controllers_own_policy_gets_no_warning(shop: Shop, laptop: Laptop, tmp_path: Path) -> None:
+def test_a_copy_of_the_controllers_policy_gets_no_warning(shop: Shop, laptop: Laptop, tmp_path: Path) -> None:
     assert "policy" not in shop.failover("resume", "--policies", str(shop.lab.policies)).stderr
     copy = Path(shutil.copytree(shop.lab.policies, tmp_path / "copy"))
     (copy / "applications.yaml").write_text("# reviewed\n" + (copy / "applications.yaml").read_text())
@@ -110,7 +110,7 @@ def test_an_invalid_folder_stops_no_pause(laptop: Laptop, other: Path) -> None:
         laptop.run("resume")
 
 
-def test_plan_follows_the_named_folder(shop: Shop, other: Path) -> None:
+def test_a_plan_follows_the_named_folder(shop: Shop, other: Path) -> None:
     done = shop.failover("plan", "north", "--kind", "drain", "--policies", str(other), "-o", "json")
     assert {part["application"] for part in json.loads(done.stdout)["plan"]["applications"]} == {
         "renamed",
