@@ -13,6 +13,7 @@ from failover.model.api import reason_problem
 HELP = """Disaster recovery and failover for fleets of Kubernetes clusters.
 
 \b
+Examples:
 failover lab run demo           watch a failover on this machine
 failover status                 is all well, and which losses are survived?
 failover plan region/north      what would an evacuation do?
@@ -34,6 +35,7 @@ MOST_USED = (
     "status",
     "explain",
     "survivability",
+    "assess",
     "plan",
     "evacuate",
     "approve",

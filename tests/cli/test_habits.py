@@ -5,6 +5,7 @@ import socket
 from importlib.metadata import version
 from pathlib import Path
 
+import certifi
 import pytest
 
 from failover.cli.refusals import refusal_text
@@ -26,7 +27,7 @@ def test_help_begins_with_examples_and_the_most_used_commands(tmp_path: Path) ->
         "failover lab run demo",
         "Most used",
         " survivability ",
-        " lab ",
+        "Try and rehearse",
         " drill ",
         "Deploy applications",
         " delete ",
@@ -96,6 +97,7 @@ def test_completion_gives_up_on_a_controller_that_never_answers(
     with socket.create_server(("127.0.0.1", 0)) as silent:
         monkeypatch.setenv("FAILOVER_CONTROLLERS", f"https://127.0.0.1:{silent.getsockname()[1]}")
         monkeypatch.setenv("FAILOVER_TOKEN", "a" * 43)
+        monkeypatch.setenv("FAILOVER_CA_FILE", certifi.where())
         done = failover("evacuate", "", state=tmp_path, module=COMPLETION)
         silent.setblocking(False)
         silent.accept()[0].close()  # it was asked

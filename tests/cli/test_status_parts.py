@@ -26,6 +26,7 @@ def shown(status: Any, name: str, output: render.Format = render.Format.TABLE) -
 def north_lost_without_ledger() -> Any:
     status = lose(serving(healthy_fleet()), "north")
     del status["applications"][0]["clusters"][0]
+    status["applications"][0]["wanted"] = 4
     status["applications"][1]["service"] = "failing"
     status["applications"][1]["clusters"][0] |= {"serves": False, "published": True, "service": "failing"}
     return status
@@ -60,7 +61,7 @@ def test_a_stale_status_is_healthy_for_no_name(name: str) -> None:
 @pytest.mark.parametrize("output", list(render.Format))
 def test_every_format_shows_a_part_of_a_troubled_fleet(name: str, output: render.Format) -> None:
     status = paused(blind(refuse(lose_zone(run(lose(healthy_fleet()), "halted"))), "west-1"))
-    assert "paused" in shown(status, name, output)
+    assert "PAUSED by ada" in shown(status, name, output)
 
 
 def test_a_mistyped_name_gets_a_suggestion() -> None:

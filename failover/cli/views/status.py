@@ -66,7 +66,7 @@ def _screen_lines(
         for text in _headlines(status, focus)
         for line in wrap_text(text, screen.columns)
     ]
-    if not causes and not focus.causes_elsewhere:
+    if not causes and not focus.causes_elsewhere and all(one.rank >= Rank.MOVED for one in conditions):
         top += wrap_text(safety_line(focus.status, focus.name), screen.columns)
     entries = cause_entries(status, causes, user)
     offered = {one.command for one in entries}

@@ -53,6 +53,10 @@ def focus_on(status: Status, name: str) -> Focus:
     fleet_wide = {key for key, scope in scope_of.items() if scope == Scope()}
     kept_causes = []
     for cause in causes:
+        # A fault in other clusters does not concern a domain merely because an application of both lacks replicas.
+        located = {name for condition in cause.conditions for name in scope_of[condition.key].clusters}
+        if is_domain and located and located.isdisjoint(wanted.clusters):
+            continue
         # A fleet-wide symptom, such as a lost region's silent vantage, is left out with its cause.
         if cause.lead.key in fleet_wide or any(condition.key in own for condition in cause.conditions):
             symptoms = tuple(symptom for symptom in cause.symptoms if symptom.key in own | fleet_wide)
