@@ -121,9 +121,9 @@ def test_a_plan_follows_the_named_folder(shop: Shop, other: Path) -> None:
 def test_a_live_check_judges_the_edited_folder_although_logged_in(shop: Shop, laptop: Laptop) -> None:
     file = Path(shutil.copytree(shop.lab.policies, laptop.folder / "policies")) / "applications.yaml"
     file.write_text(file.read_text().replace("namespace: ledger", "namespace: nowhere"))
-    said = laptop.run("validate --live", 1)
+    said = laptop.run("validate --live")
     assert "checked from this machine" in said
-    assert "nowhere" in said
+    assert "nowhere: ledger" in said
 
 
 def test_a_saved_plan_and_its_run_say_which_policy_they_used(shop: Shop, other: Path, tmp_path: Path) -> None:
