@@ -146,8 +146,11 @@ class OnTarget(Said):
 
 
 class Surviving(Request):
+    """`policy`: a packed policy to judge instead of the active one, as in a push. It is neither stored nor activated."""
+
     domains: Sequence[str] = ()
     pairs: bool = False
+    policy: Data | None = None
 
 
 class Leaving(Request):
@@ -293,7 +296,7 @@ BACKUP = Route("backup", "Begin a backup: return all documents in the store, and
 SEGMENT = Route("segment", "For a backup: the compressed journal entries that follow entry `after`; null if there are no more.", After, Segment, ADMIN, method="GET", leader=False, fleet=True)
 BACKUP_RESULT = Route("backup-result", "Record how this controller's scheduled backup has ended, for the status.", BackupResult, Data, ADMIN, leader=False, fleet=True)
 PLAN = Route("plan", "Make a plan, and change nothing.", Planning, Planned, bytes_max=LARGE_BYTES)
-SURVIVABILITY = Route("survivability", "Predict the effect of losing each failure domain.", Surviving, Data)
+SURVIVABILITY = Route("survivability", "Predict the effect of losing each failure domain.", Surviving, Data, bytes_max=LARGE_BYTES)
 LEAVE = Route("leave", "Check whether a cluster may be removed from the fleet.", Leaving, Data)
 PROBE = Route("probe", "Run every probe once from the controller.", Nothing, Results, leader=False)
 CHECK_LIVE = Route("check-live", "Check failover's permissions in every cluster and DNS zone. Also check the files that the notifiers need.", Nothing, Results, leader=False)

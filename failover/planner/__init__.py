@@ -13,18 +13,15 @@ from failover.planner.moves.prescaling import end_prescaling
 from failover.planner.planning import plan
 from failover.planner.steps.assumptions import check_assumptions
 from failover.planner.steps.widen import widen
-from failover.planner.what_if.survival import Survivability, survivability
 
 __all__ = [
     "DesiredState",
     "DriftItem",
-    "Survivability",
     "blast_radius",
     "check_assumptions",
     "end_prescaling",
     "find_drift",
     "plan",
     "planned_loads",
-    "survivability",
     "widen",
 ]

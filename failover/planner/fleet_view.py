@@ -58,7 +58,6 @@ class FleetView:
     * `outside_windows`: applications as in normal operation, with no time window applied and no database moved.
     * `releases`: each application's version of its manifests. `unproven`: versions whose rollout has not succeeded.
     * `decisions`: whether and where each database's writer (primary) moves.
-    * `unable`: clusters that count as unable to serve an application; only `survivability` sets any.
     * `needs_failing`: applications that cannot do without the clusters in which they fail.
     * `awaited`: applications whose slowly starting replicas are waited for, and not placed elsewhere.
     * `overrides_used`: rules whose refusals a person overrode; filled during planning.
@@ -90,7 +89,6 @@ class FleetView:
     releases: Mapping[ApplicationName, Release] = field(default_factory=dict)
     unproven: Mapping[ApplicationName, str] = field(default_factory=dict)
     decisions: Mapping[DatabaseName, WriterDecision] = field(default_factory=dict)
-    unable: frozenset[tuple[ApplicationName, ClusterName]] = frozenset()
     needs_failing: frozenset[ApplicationName] = frozenset()
     awaited: frozenset[ApplicationName] = frozenset()
     overrides_used: set[str] = field(default_factory=set)
@@ -284,8 +282,6 @@ class FleetView:
 
     def application_broken(self, application: Application, cluster: ClusterName) -> bool:
         """The application runs there, and its clients do not reach it. If it does not run there, that is expected."""
-        if (application.name, cluster) in self.unable:
-            return True
         verdict = self.application_verdicts.get((cluster, application.name))
         if verdict is None or not verdict.kind.no_longer_serves:
             return False

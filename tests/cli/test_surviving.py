@@ -8,10 +8,10 @@ import pytest
 from failover.cli import render
 from failover.cli.views.survivability import show
 from failover.controller.status.survivability import sentence_of, survivability_row
+from failover.forecast import Survivability
+from failover.forecast.outcome import IdleWorkload
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import WorkloadRef
-from failover.planner import Survivability
-from failover.planner.what_if.survival import IdleWorkload
 from tests.telemetry.test_sinks import FOUND, outcome
 
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from failover.controller.diagnostics.live_check import workload_warnings
+from failover.forecast import survivability
 from failover.kube.workloads.objects import workload_state
 from failover.kube.workloads.scaled_objects import (
     FORCE_ACTIVATION,
@@ -24,7 +25,6 @@ from failover.model.plan import RunKind
 from failover.model.policy import Mode, WorkloadRef
 from failover.model.values import replace
 from failover.planner.target.activations import activation_changes
-from failover.planner.what_if.survival import survivability
 from failover.status.conditions import conditions_of
 from tests.policy.manifests.web import thing, workload
 from tests.support.served_fleet import EVERYWHERE, WITH_STANDBY, ServedFleet, served

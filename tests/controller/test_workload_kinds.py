@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
+from failover.forecast import survivability
 from failover.lab.virtual import run_virtual
-from failover.planner import survivability
 from tests.policy.manifests.web import thing, workload
 from tests.support.served_fleet import EVERYWHERE, WITH_STANDBY, served
 

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from failover.forecast import survivability
 from failover.model.ids import ApplicationName, DomainKind
 from failover.model.inventory import Demand
 from failover.model.plan import Plan, RunKind
@@ -13,7 +14,6 @@ from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
 from failover.planner.fleet_view import published_values
 from failover.planner.records.moved_clients import moved_clients
-from failover.planner.what_if.survival import survivability
 from tests.planner.fleet import (
     EAST,
     NORTH,

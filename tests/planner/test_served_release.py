@@ -11,6 +11,8 @@ from failover.cli.views.survivability import show
 from failover.controller.drills.readiness import release_refusals, survivability_refusals
 from failover.controller.state.images import ImageTracker
 from failover.controller.status.survivability import survivability_row
+from failover.forecast import survivability
+from failover.forecast.outcome import LossOutcome
 from failover.model.delivery import Certainty, Delivery, Tool
 from failover.model.holds import HoldAbility, ReplicaHolds
 from failover.model.ids import DomainKind
@@ -18,9 +20,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.snapshot import Snapshot
 from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
-from failover.planner import survivability
 from failover.planner.desired.policy_updates import unlisted_workloads
-from failover.planner.what_if.survival import LossOutcome
 from tests.planner.fleet import (
     EAST,
     NOW,

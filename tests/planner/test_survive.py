@@ -7,13 +7,13 @@ import pytest
 from failover.cli.render import Format
 from failover.cli.views.survivability import show
 from failover.controller.status.survivability import survivability_row
+from failover.forecast import losses_of, survivability
+from failover.forecast.outcome import LossOutcome
 from failover.model.ids import Domain, DomainKind
 from failover.model.plan import RunKind
 from failover.model.policy import OnShortage
 from failover.model.resources import Resources
 from failover.model.verdict import VerdictKind
-from failover.planner import survivability
-from failover.planner.what_if.survival import LossOutcome
 from tests.planner.fleet import (
     THREE,
     World,
@@ -71,7 +71,7 @@ def test_what_would_be_given_up_is_no_loss_of_who_gets_it() -> None:
 
 def test_pairs_are_of_one_kind_and_come_after_the_domains() -> None:
     world = World()
-    found = survivability(world.snapshot, world.policy, pairs=True)
+    found = survivability(world.snapshot, world.policy, losses_of(world.policy, pairs=True))
     pairs = [item.domains for item in found.outcomes if len(item.domains) == 2]
     assert all(one.kind is other.kind for one, other in pairs)
     assert len([1 for one, _ in pairs if one.kind is DomainKind.REGION]) == 3
@@ -232,7 +232,7 @@ def test_it_shows_each_clusters_share_of_the_clients_afterwards(capsys: pytest.C
         records(*(address("east", one) for one in range(3)), address("north"), address("west"))
     ]
     show(
-        survivability_row(survivability(world.snapshot, world.policy, [domain("west")], clients=True)),
+        survivability_row(survivability(world.snapshot, world.policy, [domain("west")])),
         Format.TABLE,
     )
     assert "region/west shop east 75 %, north 25 %" in " ".join(capsys.readouterr().out.split())
@@ -245,7 +245,7 @@ def test_the_clients_of_the_only_published_cluster_go_to_its_standby() -> None:
         record_sets=[records(address("west"))],
     )
     world.hold("north", state(ref(), 0)).hold("east", state(ref(), 0))
-    (outcome,) = survivability(world.snapshot, world.policy, [domain("west")], clients=True).outcomes
+    (outcome,) = survivability(world.snapshot, world.policy, [domain("west")]).outcomes
     assert outcome.clients == {"shop": {"north": 100}}
 
 

@@ -3,17 +3,17 @@
 import re
 from dataclasses import replace
 
-from failover.model.ids import Domain, DomainKind, VantageName
-from failover.model.observation import Outcome
-from failover.model.policy import VantageEntry
-from failover.model.verdict import Judgement, Vote, VoteView
-from failover.planner import Survivability, survivability
-from failover.planner.what_if.witnesses import (
+from failover.forecast import Survivability, survivability
+from failover.forecast.witnesses import (
     blind_vantages,
     cordon_warnings,
     needed_vantages,
     undetectable_losses,
 )
+from failover.model.ids import Domain, DomainKind, VantageName
+from failover.model.observation import Outcome
+from failover.model.policy import VantageEntry
+from failover.model.verdict import Judgement, Vote, VoteView
 from tests.planner.fleet import NOW, THREE, World, application
 
 FIVE = ("far", "off", *THREE)

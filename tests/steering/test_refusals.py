@@ -11,6 +11,7 @@ import pytest
 from failover.controller.diagnostics.live_check import check_zone
 from failover.dnszones import open_zone, open_zones
 from failover.dnszones.route53.zone import Route53Zone
+from failover.forecast import survivability
 from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.model.ids import Domain, DomainKind
 from failover.model.inventory import PermissionProblem
@@ -20,7 +21,6 @@ from failover.model.snapshot import Snapshot
 from failover.model.time import Now
 from failover.model.verdict import Judgement
 from failover.model.zones import Publish
-from failover.planner import survivability
 from tests.dnszones.worlds import CloudDNSWorld, LoopClock, Route53World
 from tests.planner.what_if import what_if
 from tests.support.policies import NAME

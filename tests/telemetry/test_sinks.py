@@ -9,11 +9,11 @@ import pytest
 
 from failover.controller.state.quotas import quota_event
 from failover.controller.status.survivability import event_of
+from failover.forecast import Survivability
+from failover.forecast.outcome import LossOutcome
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind, ZoneName
 from failover.model.records import Quota
 from failover.model.telemetry import TelemetryEvent
-from failover.planner import Survivability
-from failover.planner.what_if.survival import LossOutcome
 from failover.telemetry import FanOutSink, LogSink, MetricsSink
 
 AT = datetime(2026, 3, 1, 12, 0, tzinfo=UTC)

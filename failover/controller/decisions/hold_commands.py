@@ -12,6 +12,7 @@ from datetime import datetime
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
+from failover.forecast.witnesses import blind_vantages, cordon_warnings
 from failover.health import lift_freeze, release_hold_down
 from failover.model import api
 from failover.model.codec import to_plain
@@ -23,7 +24,6 @@ from failover.model.policy import Fleet
 from failover.model.snapshot import VANTAGE, Cordon
 from failover.model.text import without_name
 from failover.model.values import replace
-from failover.planner.what_if.witnesses import blind_vantages, cordon_warnings
 
 
 def find_domain(fleet: Fleet, text: str) -> Domain:

@@ -54,6 +54,7 @@ from failover.controller.decisions.permissions import (
     why_not_permitted,
 )
 from failover.controller.decisions.plan_requests import plan_request
+from failover.controller.decisions.proposed_policy import proposed_policy, snapshot_under
 from failover.controller.decisions.removing import (
     deletion_needs_saving,
     read_owned_objects,
@@ -168,19 +169,18 @@ class Commands:
         }
 
     async def survivability(self, request: api.Surviving, caller: Caller) -> api.Data:
-        """Compute the effect of losing each domain, from the fleet's current state."""
+        """Forecast the loss of each domain, from the fleet's current state."""
+        context = self._context
         await self._refresh()
-        asked = [find_domain(self._context.policy.fleet, text) for text in request.domains]
-        policy = self._context.policy
-        namespaces = {
-            one.ref.namespace for application in policy.applications for one in application.workloads
-        }
-        await self._context.observed.workload_lists.refresh(policy, namespaces)
+        namespaces = {one.ref.namespace for own in context.policy.applications for one in own.workloads}
+        await context.observed.workload_lists.refresh(context.policy, namespaces)
+        proposed = await proposed_policy(context, request.policy) if request.policy else None
         judgement = await self._judgement()
-        found = await self._context.survivability(
-            asked, pairs=request.pairs, judgement=judgement, clients=True
-        )
-        return survivability_row(found, estimate_rtos(self._context))
+        policy, snapshot = proposed or context.policy, context.snapshot(judgement)
+        domains = [find_domain(policy.fleet, text) for text in request.domains]
+        snapshot = await snapshot_under(context, proposed, snapshot) if proposed else snapshot
+        result = await context.survivability(domains, pairs=request.pairs, snapshot=snapshot, policy=policy)
+        return survivability_row(result, estimate_rtos(context, policy))
 
     async def leave(self, request: api.Leaving, caller: Caller) -> api.Data:
         """Whether a cluster may leave the fleet. Changes nothing."""

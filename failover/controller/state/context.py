@@ -23,6 +23,7 @@ from failover.controller.state.leadership import Leadership
 from failover.controller.state.name_samples import NameSamples
 from failover.controller.state.notices import Notices
 from failover.controller.state.observed import ObservedFleet
+from failover.controller.state.pod_starts import pod_startup_s
 from failover.controller.state.releases import Releases
 from failover.controller.state.selection import SelectedWorkloads
 from failover.controller.state.services import Services
@@ -40,6 +41,7 @@ from failover.execution.runs.external_changes import with_later_scales
 from failover.execution.runs.object_ledger import ObjectLedger
 from failover.execution.runs.reservations import busy_applications, reservations
 from failover.execution.runs.step_gate import StepClearance, may_go
+from failover.forecast import Survivability, batches_of, losses_of, situation_of, survivability
 from failover.health import HealthState, after_clock_jump
 from failover.model.backups import BackupState
 from failover.model.baseline_records import Spares
@@ -67,7 +69,6 @@ from failover.model.telemetry import TelemetryEvent
 from failover.model.time import Now
 from failover.model.values import replace
 from failover.model.verdict import Judgement
-from failover.planner import Survivability, survivability
 from failover.planner.moves.failing_source import without_votes_from
 from failover.planner.target.cluster_replicas import spare_replicas
 from failover.policy.released import with_releases
@@ -521,24 +522,36 @@ class Context:
             )
         return self._versions[1]
 
+    def pod_startup_s(self) -> dict[str, float]:
+        return pod_startup_s(self.journal.drills.drills, self.history.runs)
+
     async def survivability(
         self,
         domains: Sequence[Domain] = (),
         *,
         pairs: bool = False,
-        clients: bool = False,
-        judgement: Judgement | None = None,
+        snapshot: Snapshot | None = None,
+        policy: Policy | None = None,
     ) -> Survivability:
-        """What the loss of each domain would mean. Computed by the `Compute` port, so that probes and the lease do not wait."""
-        unlisted = self.observed.workload_lists.unlisted(self.policy)
-        ask = partial(
+        """Forecasts the loss of each domain, by default under the active policy.
+
+        A large fleet's losses go to the `Compute` port in batches, so that the plan for a real loss waits for one batch at most.
+        """
+        snapshot, policy = snapshot or self.snapshot(), policy or self.policy
+        forecast = partial(
             survivability,
-            unlisted=unlisted,
+            situation=situation_of(snapshot, policy, self.guard_context(snapshot.judgement)),
+            unlisted=self.observed.workload_lists.unlisted(policy),
             controllers=tuple(self.controllers()),
-            pairs=pairs,
-            clients=clients,
+            pods_s=self.pod_startup_s(),
         )
-        return await self.ports.compute.run(ask, self.snapshot(judgement), self.policy, tuple(domains))
+        losses, results = losses_of(policy, domains, pairs=pairs), list[Survivability]()
+        for batch in batches_of(policy, losses):
+            if results:
+                await self.ports.clock.sleep(0)
+            results.append(await self.ports.compute.run(forecast, snapshot, policy, batch))
+        outcomes = {outcome.domains: outcome for result in results for outcome in result.outcomes}
+        return replace(results[0], outcomes=tuple(outcomes[loss] for loss in losses))
 
     def judgement_for(self, run: Run) -> Judgement:
         """The verdicts by which a run's steps are checked."""

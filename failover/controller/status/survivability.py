@@ -8,12 +8,11 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
+from failover.forecast.outcome import LossOutcome, Survivability
+from failover.forecast.witnesses import needed_vantages, undetectable_losses
 from failover.model.codec import to_plain
 from failover.model.ids import ApplicationName, Domain
 from failover.model.telemetry import TelemetryEvent
-from failover.planner import Survivability
-from failover.planner.what_if.survival import LossOutcome
-from failover.planner.what_if.witnesses import needed_vantages, undetectable_losses
 from failover.status.drill_rows import Allowance
 
 SURVIVES = "survivability"

@@ -11,6 +11,12 @@ from functools import lru_cache
 
 from failover.controller.state.context import Context
 from failover.controller.watches.cause import Cause
+from failover.forecast.witnesses import (
+    BlindVantages,
+    blind_vantages,
+    short_of_witnesses,
+    undetectable_losses,
+)
 from failover.health.sentences import duration
 from failover.model.expiry import (
     PAGES_BEFORE,
@@ -26,12 +32,6 @@ from failover.model.policy import FenceMode, Policy, VantageEntry
 from failover.model.reasons import Problem, if_rebuilt, rebuilt_command
 from failover.model.text import join_abbreviated
 from failover.model.verdict import SignalState, Verdict, VerdictKind
-from failover.planner.what_if.witnesses import (
-    BlindVantages,
-    blind_vantages,
-    short_of_witnesses,
-    undetectable_losses,
-)
 from failover.probes import why_probe_forbidden
 
 REFERENCES_MIN = 2

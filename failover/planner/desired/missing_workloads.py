@@ -11,7 +11,6 @@ from failover.model.values import replace
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.lone_workloads import lost_with
 from failover.planner.steps.builder import ApplicationSteps
-from failover.planner.what_if.unmoved_names import UnmovedName
 
 MOVING_RUNS = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN, RunKind.FAILBACK, RunKind.SYNC)
 """The kinds of run that are complete only if they have placed every workload of an application."""
@@ -92,17 +91,3 @@ def _unselected(fleet: FleetView, application: Application, lost: Collection[Clu
             f"no other cluster has {join_abbreviated(map(str, lone), 3)}: create it there, "
             f"or add it to `ignoreWorkloads` of {application.name}"
         )
-
-
-def uncertain_after_loss(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[UnmovedName]:
-    """Yield the applications that may not survive the loss of these clusters, because a workload in their policy exists nowhere.
-
-    The workload may run under a new name that failover does not know.
-    """
-    for application in fleet.policy.applications:
-        for sentence in _unselected(fleet, application, lost):
-            yield UnmovedName(application=application.name, sentence=sentence, certain=False)
-        missing = fleet.once(missing_workloads, application)
-        if any(rule.cluster in lost for one in missing for rule in one.placement):
-            sentence = f"{missing_sentence(application, missing)} (`failover policy suggest`)"
-            yield UnmovedName(application=application.name, sentence=sentence, certain=False)

@@ -147,13 +147,10 @@ def problem_of(
     targets: Eligibility,
     *,
     moves: int = 0,
-    survey: bool = False,
 ) -> joint.EngineProblem:
     """The engine's problem: a site for each cluster, a demand for each case.
 
-    `moves`: running replicas that a rebalancing may move. `survey`: asked by the survivability check, before any
-    disaster. Then `onShortage: hold` applies to the whole demand (a run applies the application's floor instead), and
-    replicas in a cluster that no longer serves count as running, because no run has replaced them.
+    `moves`: running replicas that a rebalancing may move.
     """
     capacity = NodeFitCounter(fleet, cases, free, moving=moves > 0)
     return joint.EngineProblem(
@@ -161,7 +158,7 @@ def problem_of(
             site_of(fleet, entry, free, targets, yields=moves > 0 or fleet.may_shed)
             for entry in fleet.policy.fleet.clusters
         ),
-        demands=tuple(demand_of(fleet, case, capacity, survey=survey) for case in cases),
+        demands=tuple(demand_of(fleet, case, capacity) for case in cases),
         headroom=fleet.policy.fleet.headroom_percent / 100,
         moves=moves,
     )
@@ -249,31 +246,24 @@ class NodeFitCounter:
         return places, max(places, aided)
 
 
-def kept_replicas(fleet: FleetView, case: PlacementRequest, cluster: ClusterName, *, survey: bool) -> int:
+def kept_replicas(fleet: FleetView, case: PlacementRequest, cluster: ClusterName) -> int:
     """Returns the replicas that a workload keeps in a cluster: 0 if the plan empties the cluster, or if its replicas no longer
     count.
-
-    For `survey`, see `problem_of`. Replicas that a run left behind in a cluster are duplicates.
     """
-    counts = fleet.carries(cluster) or (
-        survey and (cluster, case.application.name) not in fleet.snapshot.away
-    )
     state = fleet.state(cluster, case.workload.ref)
-    return state.wanted if counts and state is not None and cluster not in fleet.sources else 0
+    return state.wanted if state is not None and fleet.carries(cluster) else 0
 
 
-def demand_of(
-    fleet: FleetView, case: PlacementRequest, capacity: NodeFitCounter, *, survey: bool
-) -> joint.EngineDemand:
+def demand_of(fleet: FleetView, case: PlacementRequest, capacity: NodeFitCounter) -> joint.EngineDemand:
     """Converts a workload to an engine demand: its current replicas, its desired total and its allowed clusters."""
     on_shortage = case.application.on_shortage
-    if on_shortage is OnShortage.HOLD and (not survey or case.application.floor < 100):
+    if on_shortage is OnShortage.HOLD:
         on_shortage = OnShortage.PARTIAL
     workload = case.workload
     current: dict[str, int] = {
         rule.cluster: held
         for rule in workload.placement
-        if (held := kept_replicas(fleet, case, rule.cluster, survey=survey))
+        if (held := kept_replicas(fleet, case, rule.cluster))
     }
     request, freed = _request_and_freed(fleet, case, current)
     choices = []

@@ -11,6 +11,8 @@ from typing import Any
 from failover.controller.state.demand import DemandTracker
 from failover.execution.journal.run_history import RunHistory
 from failover.execution.runs.displaced import active_prescaling_runs, displacements
+from failover.forecast import survivability
+from failover.forecast.outcome import LossOutcome
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import (
@@ -49,8 +51,7 @@ from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step,
 from failover.model.traffic import StatedLoad
 from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
-from failover.planner import end_prescaling, plan, survivability
-from failover.planner.what_if.survival import LossOutcome
+from failover.planner import end_prescaling, plan
 from failover.policy.released import with_releases
 from tests.planner.fleet import (
     NOW,

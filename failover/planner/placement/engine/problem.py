@@ -152,18 +152,6 @@ class EngineProblem:
 
 
 @value_type
-class SiteGroup:
-    """A failure domain that may be lost, with its sites."""
-
-    kind: str
-    name: str
-    sites: tuple[str, ...]
-
-    def __str__(self) -> str:
-        return f"{self.kind}/{self.name}"
-
-
-@value_type
 class EngineNote:
     """An invalid part of the problem, or a preference that could not be kept.
 
@@ -201,31 +189,3 @@ class ReplicaCountReason:
     rule: str
     sentence: str
     would_change: str = ""
-
-
-@value_type
-class Survival:
-    """Result of losing one domain.
-
-    `lost`: replicas that ran there. `replaced`, `unplaced`: how many of them found a new place, or none. `shed`:
-    replicas that lower tiers gave up for them. `tightest`: the resource with the least headroom left; `headroom`: its
-    free share, 0 to 1. `victims`: demands that end with fewer replicas, and how many fewer. `losses`: demands that
-    ran there, and how many replicas, if asked for.
-    """
-
-    domain: SiteGroup
-    lost: int
-    replaced: int
-    unplaced: int
-    shed: int
-    tightest: str
-    headroom: float
-    victims: tuple[tuple[str, int], ...] = ()
-    losses: tuple[tuple[str, int], ...] = ()
-    crowded_out: tuple[str, ...] = ()
-    """Victims that shed nothing and may still fit a site that sheds: the engine writes off the free fragments of its nodes."""
-
-    @property
-    def survives(self) -> bool:
-        """Whether all lost replicas fit elsewhere and none are shed."""
-        return self.unplaced == 0 and self.shed == 0

@@ -6,7 +6,6 @@ down less important tiers) or repacks (fills a few sites anew). Running replicas
 site) pair in the engine's arrays.
 """
 
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import cached_property
 
@@ -62,9 +61,6 @@ class Effort:
 
 
 PLAN_EFFORT = Effort(iterations=18, again=5, tight=0.005, attempts=400)
-LOSS_EFFORT = Effort(iterations=8, again=0, tight=0.02, attempts=100, repacks=False)
-"""For the survivability check, which solves a thousand losses at once. Repair replaces the second try for tiers that miss less
-than 2 %: over all regions of the big benchmark fleet this loses no replica at 90 % load, and one in a thousand at 97 %."""
 
 
 @dataclass
@@ -75,11 +71,9 @@ class Engine:
     spreads: Spreads
     weight: Floats
     priced: Floats = field(init=False)
-    _touched: Ints = field(init=False)
 
     def __post_init__(self) -> None:
         self.priced = self.weight.copy()
-        self._touched = np.zeros(0, dtype=np.int64)
 
     @cached_property
     def index(self) -> SiteIndex:
@@ -105,84 +99,12 @@ class Engine:
             move_running(state, self._ideal(), self.prepared.problem.moves, self.spreads.with_hard)
         return ArraySolution(self.prepared, self.spreads, state, tuple(given), check(self.prepared))
 
-    def lose(self, sites: Iterable[str]) -> ArraySolution:
-        """The plan for the loss of these sites: their replicas are placed elsewhere, all others stay."""
-        state = EngineState.standing(self.prepared)
-        self._remove_sites(sites, state)
-        return self._place_lost(state)
-
-    def lose_reusing_state(self, sites: Iterable[str]) -> ArraySolution:
-        """Like `lose`, for many losses in sequence: each call reuses the arrays of the previous call.
-
-        A small loss that fits by weights alone skips the shadow prices, which would change neither the number of replicas
-        placed nor the capacity left over.
-        """
-        sites, state = tuple(sites), self._scratch
-        self._restore()
-        self._touched = self._remove_sites(sites, state)
-        if self._is_small_loss(state):
-            if self._fits_by_weight(state):
-                return ArraySolution(self.prepared, self.spreads, state, (), ())
-            self._restore()
-            self._remove_sites(sites, state)
-        found = self._place_lost(state)
-        of = self.prepared.demand[[item.row for item in found.given]].astype(np.int64)
-        self._touched = np.union1d(self._touched, of)
-        return found
-
-    def _place_lost(self, state: EngineState) -> ArraySolution:
-        # A thousand losses are solved at once, so the whole fleet must be small, not only the loss.
-        given = self._place(state, replace(LOSS_EFFORT, more=rounds_factor(len(self.prepared.site))))
-        return ArraySolution(self.prepared, self.spreads, state, tuple(given), ())
-
-    def _is_small_loss(self, state: EngineState) -> bool:
-        """Whether the missing replicas need so little of the free capacity that weights alone probably suffice."""
-        missing = np.flatnonzero(state.missing)
-        asked = (self.prepared.request[missing] * state.missing[missing][:, None]).sum(axis=0)
-        return bool((asked <= SMALL_LOSS_SHARE * state.free.sum(axis=0)).all())
-
-    def _fits_by_weight(self, state: EngineState) -> bool:
-        """Place by weights alone, tier after tier. Returns False as soon as something does not fit."""
-        plan = PlacingContext(state, self.spreads, self.weight, self.weight)
-        for begin, end in self._tiers:
-            demands = begin + np.flatnonzero(state.missing[begin:end] > 0)
-            place_tier(plan, demands)
-            if state.missing[demands].any():
-                return False
-        return True
-
     @cached_property
     def _tiers(self) -> list[tuple[int, int]]:
         """Where each tier's demands begin and end."""
         tier, levels = self.prepared.tier, self.prepared.distinct_tiers
         begins, ends = np.searchsorted(tier, levels), np.searchsorted(tier, levels, side="right")
         return list(zip(begins.tolist(), ends.tolist(), strict=True))
-
-    @cached_property
-    def _scratch(self) -> EngineState:
-        return EngineState.standing(self.prepared)
-
-    def _restore(self) -> None:
-        """Reset the shared state to no loss. Only demands that the last loss touched have changed."""
-        state, prepared = self._scratch, self.prepared
-        rows, _ = rows_of_demands(prepared, self._touched)
-        state.held[rows] = state.kept[rows] = prepared.current[rows]
-        np.copyto(state.free, prepared.free)
-        np.copyto(state.takes, prepared.takes)
-        state.missing[:] = 0
-
-    def _remove_sites(self, sites: Iterable[str], state: EngineState) -> Ints:
-        """Removes these sites from a state that has nothing to place yet. Returns the demands that lose replicas."""
-        prepared = self.prepared
-        gone = np.array(sorted(prepared.site_index[name] for name in sites), dtype=np.int64)
-        rows = np.concatenate([self.index.at(int(site)) for site in gone]) if len(gone) else gone
-        rows = rows[state.held[rows] > 0]
-        np.add.at(state.missing, prepared.demand[rows], state.held[rows].astype(np.int64))
-        state.held[rows] = 0
-        state.kept[rows] = 0
-        state.free[gone] = 0
-        state.takes[gone] = False
-        return np.flatnonzero(state.missing)
 
     def _ideal(self) -> EngineState:
         """The placement of everything from scratch, as if nothing ran: the goal of a rebalancing."""

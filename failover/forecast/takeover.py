@@ -5,9 +5,10 @@ be in the lost region, and a workload that the policy does not protect stays beh
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from enum import Enum, auto
 
+from failover.forecast.outcome import Obstacle
 from failover.model.delivery import Certainty, Tool
 from failover.model.holds import HoldAbility
 from failover.model.ids import ApplicationName, ClusterName
@@ -27,9 +28,8 @@ from failover.planner.desired.served_release import (
     serving_clusters,
 )
 from failover.planner.fleet_view import FleetView
-from failover.planner.moves.losses import PlacementRequest
+from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
 from failover.planner.together.groups import groups_of
-from failover.planner.what_if.unmoved_names import UnmovedName
 
 REVERTING = {
     Tool.ARGO_CD: "Argo CD",
@@ -67,11 +67,11 @@ class TakeoverFinding:
     applications: tuple[ApplicationName, ...]
     sentence: str
 
-    def obstacles(self) -> Iterator[UnmovedName]:
+    def obstacles(self) -> Iterator[Obstacle]:
         """One for each application, if the finding fails a `survives` objective."""
         risk, certain = self.risk, self.risk.answer is TakeoverAnswer.NO
         for name in self.applications if certain or risk.answer is TakeoverAnswer.UNKNOWN else ():
-            yield UnmovedName(
+            yield Obstacle(
                 application=name, sentence=self.sentence, certain=certain, other_release=risk.other_release
             )
 
@@ -83,14 +83,12 @@ Risks = list[tuple[TakeoverRisk, str]]
 class Takeovers:
     """Looks at each workload in each cluster once, for all losses."""
 
-    def __init__(
-        self, fleet: FleetView, cases: Iterable[PlacementRequest], unlisted: Sequence[Unlisted]
-    ) -> None:
+    def __init__(self, fleet: FleetView, targets: Eligibility, unlisted: Sequence[Unlisted]) -> None:
         self._fleet = fleet
         self._unlisted = [(fleet.policy.application(one.application), one) for one in unlisted]
         self._risks: list[tuple[PlacementRequest, dict[ClusterName, Risks]]] = []
         self._regions = sorted(set(fleet.policy.fleet.region_of.values()))
-        for case in cases:
+        for case in _cases(fleet, targets):
             if any(
                 state.images or state.delivery or (state.autoscaler and state.autoscaler.delivery)
                 for _, state in case.candidates.values()
@@ -179,6 +177,19 @@ class Takeovers:
                 )
         if cluster not in fleet.once(serving_clusters, application):
             yield from _standby_risks(fleet, case, cluster, state)
+
+
+def _cases(fleet: FleetView, targets: Eligibility) -> Iterator[PlacementRequest]:
+    """Every workload, with the clusters that could take its replicas."""
+    for application in fleet.policy.applications:
+        for workload in application.workloads:
+            yield PlacementRequest(
+                application=application,
+                workload=workload,
+                loss=Loss(replicas=0, demand=0, kept=0, unknown=False),
+                single=is_single_writer(fleet, workload),
+                candidates=candidates(fleet, application, workload, targets, {}),
+            )
 
 
 def _named(risk: TakeoverRisk, names: list[str]) -> str:

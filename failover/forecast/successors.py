@@ -8,16 +8,16 @@ has tested its access.
 
 from collections.abc import Collection, Iterator, Sequence
 
+from failover.forecast.outcome import Obstacle
 from failover.model.fitness import CLUSTER, ZONE, LiveControllerState, zone_gaps
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Policy
 from failover.model.text import join_abbreviated
-from failover.planner.what_if.unmoved_names import UnmovedName
 
 
 def takeover_obstacles(
     policy: Policy, controllers: Sequence[LiveControllerState], lost: Collection[ClusterName]
-) -> Iterator[UnmovedName]:
+) -> Iterator[Obstacle]:
     """Yields, for each application in the lost clusters, why the next leader would not or might not move it.
 
     Yields nothing if the fleet has one controller, or if the leader survives the loss.
@@ -36,7 +36,7 @@ def takeover_obstacles(
     for application in (one for one in policy.applications if any(name in lost for name in one.clusters)):
         found = [why for heir in heirs if (why := _takeover_obstacle(heir, leader, application, lost))]
         if found or not heirs:
-            yield UnmovedName(
+            yield Obstacle(
                 application=application.name,
                 sentence=begins
                 + ("; ".join(why for why, _ in found) or "no other controller could become the leader"),

@@ -82,14 +82,10 @@ def _sees(view: VoteView, oldest_mono: float) -> bool:
     return recent or bool(view.blocked) or view.vote is not Vote.UNKNOWN
 
 
-def witnesses_of(
-    fleet: Fleet, region: RegionName, blind: BlindVantages, lost: Collection[RegionName] = ()
-) -> Witnesses:
-    """Returns the vantages that would detect the loss of `region`. `lost`: regions that fail at the same time, with their
-    vantages.
-    """
+def witnesses_of(fleet: Fleet, region: RegionName, blind: BlindVantages) -> Witnesses:
+    """Returns the vantages that would detect the loss of `region`."""
     here = blind.get(region, {})
-    outside = [item.name for item in fleet.outside_vantages(region) if item.region not in lost]
+    outside = [item.name for item in fleet.outside_vantages(region)]
     return Witnesses(
         region=region,
         seeing=tuple(name for name in outside if name not in here),
@@ -112,13 +108,6 @@ def short_of_witnesses(fleet: Fleet, blind: BlindVantages) -> tuple[Witnesses, .
         for region in fleet.regions()
     )
     return () if spared else tuple(item for item in witnesses_by_region(fleet, blind) if not item.enough)
-
-
-def loss_is_seen(fleet: Fleet, regions: Collection[RegionName], blind: BlindVantages) -> bool:
-    """Whether the loss of all these regions at once would be confirmed for each of them."""
-    return not fleet.vantages or all(
-        witnesses_of(fleet, region, blind, lost=regions).enough for region in regions
-    )
 
 
 # -- sentences ---------------------------------------------------------------------------------------------------------

@@ -1,0 +1,142 @@
+"""Finds, in a dry run, why an application would wait for a person, and what that person must type."""
+
+from collections.abc import Iterator, Sequence
+from enum import Enum, auto
+
+from failover.execution.runs.next_command import command_line, override_options
+from failover.forecast.dry_run import DryRun, refusals_of
+from failover.model.endpoints import has_endpoint
+from failover.model.ids import Domain
+from failover.model.plan import ApplicationPlan, RunKind
+from failover.model.policy import Application, Mode, Policy
+from failover.model.reasons import Refusal
+from failover.model.text import join_abbreviated
+from failover.model.values import value_type
+from failover.planner.databases.surviving import LostWriter
+
+CHOICES = ("mode", "shed", "paused", "doubt", "journal")
+"""Rules that follow from a mode or a pause, or from trouble that has a page of its own."""
+OUTAGE_LIMITS = ("frozen", "regions-at-once", "rate", "overloaded", "retry-later", "others-alive")
+SINGLE_WRITER = "single-writer"
+
+
+class WaitCause(Enum):
+    """Only a `CHOICE` misses no `survives` objective. An `OUTAGE` misses it until another region is back."""
+
+    CHOICE = auto()
+    OUTAGE = auto()
+    RULE = auto()
+
+
+@value_type
+class Wait:
+    """One reason to wait for a person. `evacuates`: it ends with `failover evacuate`, after the `commands`."""
+
+    code: str
+    cause: WaitCause
+    sentence: str
+    commands: tuple[str, ...] = ()
+    evacuates: bool = True
+
+
+def waits_of(
+    run: DryRun,
+    policy: Policy,
+    application: Application,
+    parts: tuple[ApplicationPlan, ApplicationPlan],
+    writers: Sequence[LostWriter],
+) -> list[Wait]:
+    """`parts`: the application's share of automation's plan and of the person's. What both plans refuse is no wait."""
+    automatic, by_hand = parts
+    lasting = {refusal.code for refusal in refusals_of(by_hand)}
+    # Without a confirmed loss, automation never gets as far as the guards.
+    waits = [*_unnoticed(run, policy, application)] or [_wait_for(run, policy, stop) for stop in run.stops]
+    if any(wait.code == "frozen" for wait in waits):  # both limits would say the same
+        waits = [wait for wait in waits if wait.code != "regions-at-once"]
+    waits += (_wait_for(run, policy, one) for one in refusals_of(automatic) if one.code not in lasting)
+    moves = {part.database.database: part.database for part in run.automatic.applications if part.database}
+    for writer in writers:
+        move = moves.get(writer.database)
+        if not writer.automatic and writer.copy is not None:
+            is_planned = move is not None and move.way is not None
+            command = "failover approve" if is_planned else move.command if move else ""
+            commands = (command or f"failover database status {writer.database}",)
+            waits.append(
+                Wait(
+                    code="no-writer",
+                    cause=WaitCause.RULE,
+                    sentence=writer.sentence,
+                    commands=commands,
+                    evacuates=False,
+                )
+            )
+    if application.mode is Mode.APPROVE and all(
+        not one.evacuates or one.code == SINGLE_WRITER for one in waits
+    ):
+        approval = Wait(
+            code="mode",
+            cause=WaitCause.CHOICE,
+            sentence="in mode `approve`, the plan waits for approval",
+            commands=("failover approve",),
+            evacuates=False,
+        )
+        waits.insert(0, approval)
+    return waits
+
+
+def _unnoticed(run: DryRun, policy: Policy, application: Application) -> Iterator[Wait]:
+    """The ways in which no controller would begin to act."""
+    fleet = policy.fleet
+    remaining = {entry.region for entry in fleet.clusters if entry.name not in run.lost}
+    controllers = [vantage for vantage in fleet.vantages if vantage.controller]
+    gone = [one for one in controllers if one.region in fleet.regions() and one.region not in remaining]
+    if gone and len(gone) == len(controllers):
+        sentence = "every controller would be lost too, so run the command on a machine with the policy and its credentials"
+        yield Wait(code="no-controller", cause=WaitCause.RULE, sentence=sentence)
+    elif 2 * len(gone) > len(controllers):
+        yield Wait(
+            code="no-controller",
+            cause=WaitCause.RULE,
+            sentence=f"{len(gone)} of {len(controllers)} controllers would be lost too, and their store has no quorum then",
+            commands=("failover store detach",),
+        )
+    elif undetected := sorted(run.undetected.intersection(application.clusters)):
+        unprobed = [cluster for cluster in undetected if not has_endpoint(fleet, cluster)]
+        sentence = (
+            f"the policy has no `endpoint` for {join_abbreviated(unprobed)}, so no probe would notice the loss"
+            if unprobed
+            else "too few vantages would remain to confirm the loss"
+        )
+        yield Wait(code="undetected", cause=WaitCause.RULE, sentence=sentence)
+
+
+def _wait_for(run: DryRun, policy: Policy, refusal: Refusal) -> Wait:
+    code, sentence, cause = refusal.code, refusal.sentence, WaitCause.RULE
+    regions = len({policy.fleet.region_of[cluster] for cluster in run.lost})
+    if code == "frozen" and regions > policy.correlated_limit:
+        sentence = (
+            f"automation would freeze, because {regions} regions fail at once and `correlatedLimit` is "
+            f"{policy.correlated_limit}"
+        )
+    elif code == "regions-at-once" and regions > policy.guards.regions_at_once:
+        sentence = f"{regions} regions would be lost, and `regionsAtOnce` is {policy.guards.regions_at_once}"
+    elif code in OUTAGE_LIMITS:
+        cause = WaitCause.OUTAGE
+    elif code in CHOICES:
+        cause = WaitCause.CHOICE
+    return Wait(code=code, cause=cause, sentence=sentence, commands=("failover resume",) * (code == "doubt"))
+
+
+def commands_for(run: DryRun, domains: Sequence[Domain], waits: Sequence[Wait]) -> tuple[str, ...]:
+    """The commands in the order in which they are typed. An evacuation moves all applications that are still there."""
+    before = [command for wait in waits if wait.evacuates for command in wait.commands]
+    own = [command for wait in waits if not wait.evacuates for command in wait.commands]
+    approvals = [command for command in own if command == "failover approve"]
+    evacuations = []
+    if any(wait.evacuates for wait in waits):
+        codes = {"regions-at-once", *(wait.code for wait in waits)}
+        options = override_options(
+            RunKind.EVACUATION, [code for code in run.by_hand.overridden if code in codes]
+        )
+        evacuations = [command_line(RunKind.EVACUATION, str(domain), (), options) for domain in domains]
+    return tuple(dict.fromkeys((*before, *approvals, *evacuations, *own)))
