@@ -10,11 +10,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from failover.cli import exit_codes, render
+from failover.cli.actions.forecasting import forecast_by
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import FetchedPolicy, fetch_policy, load_local_policy
 from failover.cli.run_plan import confirm
+from failover.cli.views.objectives import ObjectiveChange, objective_changes
 from failover.cli.views.policy_diff import PolicyChange, changes_between, show_changes, with_consequences
 from failover.model import api
 from failover.model.codec import from_newer, to_plain
@@ -59,15 +61,37 @@ def _require_folders(absent: Collection[str], held: Bundle, bundle: Bundle) -> N
             )
 
 
-def diff(place: Place, output: render.Format) -> int:
+def diff(place: Place, output: render.Format, *, check_objectives: bool = False) -> int:
     held, bundle = active_and_local_policy(place)
-    changes = preview_changes(place, held.bundle, bundle)
+    changes, objectives = preview_changes(place, held.bundle, bundle), []
+    try:
+        objectives = _objective_changes(place, held, bundle)
+    except (Stop, PolicyError) as error:
+        sentence = f"cannot determine what this change does to the objectives: {error}"
+        if check_objectives:
+            raise Stop(exit_codes.ERROR, sentence) from None
+        render.print_message(sentence)
+    if objectives:  # the JSON is a list of changes
+        changes[0]["objectives"] = objectives
     show_changes(changes, output)
     if not held.key and any(item.secret for one in bundle.manifests for item in one.objects):
         render.print_message(
             "the values of Secrets were not compared: that requires permission to push the policy"
         )
+    if check_objectives:
+        return exit_codes.UNHEALTHY if any(one["lost"] for one in objectives) else exit_codes.DONE
     return exit_codes.CHANGES_PENDING if changes else exit_codes.DONE
+
+
+def _objective_changes(place: Place, held: FetchedPolicy, bundle: Bundle) -> list[ObjectiveChange]:
+    """Forecasts both policies, if they differ and set any objective. Raises Stop, PolicyError."""
+    if not held.bundle.files or held.bundle.files == bundle.files:
+        return []
+    policies = (load_bundle(replace(one, teams=held.teams)).policy for one in (held.bundle, bundle))
+    if not any(one.survives or one.rto_s for policy in policies for one in policy.applications):
+        return []
+    after = forecast_by(place, bundle)  # first, since an older controller refuses this one
+    return objective_changes(forecast_by(place, None)["objective_results"], after["objective_results"])
 
 
 def preview_changes(place: Place, before: Bundle, after: Bundle) -> list[PolicyChange]:

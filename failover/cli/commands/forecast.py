@@ -23,13 +23,11 @@ def survivability(
     policies: Policies = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Check the effect of losing each domain now.
+    """Forecast the loss of each domain: what is automatic, what needs a person, and what capacity must stay free.
 
-    Exit with 3 if an objective of the policy would be missed.
+    With --policies, judge that folder instead of the active policy. Exit with 3 if an objective would be missed.
     """
-    from failover.cli.client.sending import command
+    from failover.cli.actions.forecasting import forecast
     from failover.cli.views.survivability import show
-    from failover.model import api
 
-    request = api.Surviving(domains=list(domain or ()), pairs=pairs)
-    raise Stop(show(command(place_of(state, policies), api.SURVIVABILITY, request, read_only=True), output))
+    raise Stop(show(forecast(place_of(state, policies), domain or (), pairs=pairs), output))

@@ -84,14 +84,24 @@ def user_add(
 
 
 @policy_app.command("diff")
-def policy_diff(directory: Folder = None, state: State = None, output: Output = render.Format.TABLE) -> None:
-    """Show how a folder differs from the controller's policy, and the consequences of a push.
+def policy_diff(
+    directory: Folder = None,
+    check_objectives: Annotated[
+        bool,
+        typer.Option(
+            "--check-objectives", help="Exit with 3 if an objective would be lost, and otherwise with 0."
+        ),
+    ] = False,
+    state: State = None,
+    output: Output = render.Format.TABLE,
+) -> None:
+    """Show how a folder differs from the controller's policy, the consequences of a push, and each objective before and after.
 
     Exit with 2 if the folder differs from the controller's policy.
     """
     from failover.cli.pushing import diff
 
-    raise Stop(diff(_with_folder(state, directory), output))
+    raise Stop(diff(_with_folder(state, directory), output, check_objectives=check_objectives))
 
 
 @policy_app.command("suggest")

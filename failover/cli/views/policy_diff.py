@@ -7,12 +7,13 @@ A consequence is a message about the change's effect on the running fleet, and m
 import json
 from collections.abc import Iterator, Sequence
 from difflib import unified_diff
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 import yaml
 
 from failover.cli import render
 from failover.cli.render import Colour, Coloured
+from failover.cli.views.objectives import ObjectiveChange, show_objectives
 from failover.model.api import Data
 from failover.model.codec import to_plain
 from failover.model.objects import Manifest
@@ -34,6 +35,8 @@ class PolicyChange(TypedDict):
     change: str
     diff: list[str]
     consequences: list[Data]
+    objectives: NotRequired[list[ObjectiveChange]]
+    """The objectives of the whole policy. Only the first change of a `policy diff` has them."""
 
 
 def changes_between(before: Bundle, after: Bundle) -> list[PolicyChange]:
@@ -113,6 +116,9 @@ def show_changes(changes: list[PolicyChange], output: render.Format) -> None:
     if not changes:
         render.line("no difference from the controller's policy")
     _show_consequences([item for one in changes for item in one["consequences"]], output)
+    show_objectives(
+        [item for one in changes for item in one.get("objectives", ())], wide=output is render.Format.WIDE
+    )
 
 
 def _show_consequences(consequences: list[Data], output: render.Format) -> None:

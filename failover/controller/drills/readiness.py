@@ -7,6 +7,7 @@ from failover.controller.drills.clients import applications_among, sample_max_ag
 from failover.controller.state.context import Context
 from failover.controller.state.name_samples import SAMPLES_KEPT
 from failover.execution.drills.measuring import too_many_failures
+from failover.forecast.outcome import LossOutcome
 from failover.model.drills import Drill, DrillBegan, DrillMethod
 from failover.model.endpoints import has_endpoint
 from failover.model.ids import ClusterName, VantageName
@@ -20,7 +21,6 @@ from failover.model.verdict import VerdictKind
 from failover.planner.desired.served_release import missed_release
 from failover.planner.fleet_view import view_fleet
 from failover.planner.moves.connections import connection_waits
-from failover.planner.what_if.survival import LossOutcome
 from failover.policy.cron import first_due
 from failover.status.condition import Condition, Severity
 

@@ -1,7 +1,7 @@
 """Periodically computes the `outlook` of the status: what the loss of each region would mean now. No condition depends on it."""
 
 from failover.controller.state.context import Context
-from failover.controller.status.survivability import survivability_row
+from failover.controller.status.survivability import brief_outcome, survivability_row
 from failover.model.codec import to_plain
 from failover.model.ids import Domain, DomainKind
 from failover.model.journal import RunState
@@ -14,7 +14,7 @@ PAUSE_FACTOR, PAUSE_FACTOR_AFTER_CHANGE = 100.0, 20.0
 
 
 class LossOutlook:
-    """Holds the latest outlook, which is valid until the health verdicts, runs, controllers or policy change."""
+    """Holds the latest outlook, which is valid until the health verdicts, runs, controllers, pauses, cordons or policy change."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -30,7 +30,9 @@ class LossOutlook:
         context = self._context
         verdicts = [(one.subject, one.kind) for one in context.judgement.verdicts]
         runs = [(run.id, run.state) for run in context.runs.values()][-3:]
-        return (context.policy.generation, verdicts, runs, context.controllers())
+        people = context.operator_state
+        restraints = (people.pause, people.cordons, context.doubt, context.judgement.freeze is None)
+        return (context.policy.generation, verdicts, runs, context.controllers(), restraints)
 
     async def run(self) -> None:
         context, computed_at, took_s = self._context, float("-inf"), 0.0
@@ -62,5 +64,7 @@ class LossOutlook:
         )
         domains = [Domain(kind=DomainKind.REGION, name=name) for name in serving]
         outcomes = survivability_row(await context.survivability(domains))["outcomes"] if domains else []
-        regions = [{key: value for key, value in one.items() if key != "short"} for one in outcomes]
+        regions = [
+            {key: value for key, value in brief_outcome(one).items() if key != "short"} for one in outcomes
+        ]
         self._row, self._about = {"at": to_plain(context.now().wall), "regions": regions}, about

@@ -5,13 +5,13 @@ from datetime import datetime
 from itertools import chain
 from typing import Any, NamedTuple
 
-from failover.controller.status.survivability import survivability_row
+from failover.controller.status.survivability import brief_outcome, survivability_row
+from failover.forecast import Survivability
 from failover.model.codec import to_plain
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import Run, RunState, StepState
 from failover.model.plan import ApplicationPlan
 from failover.model.policy import Application, Workload, WorkloadRef
-from failover.planner import Survivability
 from failover.planner.fleet_view import in_window
 
 ROWS_MAX = 200
@@ -143,14 +143,17 @@ def survives_row(
     """Returns the latest survivability check, without the domains whose loss is harmless; None before the first check.
 
     `failing`: the applications that fail a check or lack a certificate now. For all others, objectives that were missed only
-    for those reasons are omitted.
+    for those reasons are omitted. So are those that only an outage breaks, which has a page of its own.
     """
     if asked is None:
         return None
     at, found = asked
     row = survivability_row(found)
     row["broken"] = [
-        item for item in row["broken"] if not item.get("by_check") or item["application"] in failing
+        item
+        for item in row["broken"]
+        if (not item.get("by_check") or item["application"] in failing) and not item.get("by_outage")
     ]
-    bad = [item for item in row["outcomes"] if item["survives"] is not True]
+    bad = [brief_outcome(item) for item in row["outcomes"] if item["survives"] is not True]
+    del row["reserve"], row["objective_results"]
     return {**row, "outcomes": bad[:ROWS_MAX], "asked": len(row["outcomes"]), "at": to_plain(at)}

@@ -4,15 +4,16 @@ The result becomes plain data, one sentence, and an event for metrics. A `promis
 `survives: region` asks for enough capacity to lose any one region.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
 from failover.forecast.outcome import LossOutcome, Survivability
 from failover.forecast.witnesses import needed_vantages, undetectable_losses
 from failover.model.codec import to_plain
-from failover.model.ids import ApplicationName, Domain
+from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.telemetry import TelemetryEvent
+from failover.model.text import exact_duration
 from failover.status.drill_rows import Allowance
 
 SURVIVES = "survivability"
@@ -21,21 +22,24 @@ SURVIVES_PREFIX = "survives:"
 UNKNOWN = "unknown"
 OBJECTIVES_LISTED = 5
 DOMAINS_LISTED = 8
+FORECASTS_KEPT = 50
 
 
 def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> dict[str, Any]:
     """Converts a survivability result to plain data, with one outcome for each assumed loss.
 
-    `broken` lists the missed objectives, marked `by_check` if a failing check or a certificate is the only cause. `unshown`
-    lists those that could not be proven. `unseen_losses` describes regions whose loss too few vantages would see, and
+    `broken` lists the missed objectives, marked `by_check` if a failing check or a certificate is the only cause, and
+    `by_outage` if the present outage is. `unshown` lists those that could not be proven. `unseen_losses` describes regions whose loss too few vantages would see, and
     `needed_vantages` regions with no vantage to spare. `idle` lists workloads that run in no cluster. `rto` is present only if
     the policy sets one.
     """
-    by_checks = found.broken_by_checks
+    marks = {"by_check": found.broken_by_checks, "by_outage": found.broken_by_outage}
+    rto_rows = [_rto_row(allowance, found) for allowance in rto]
     return {
         "outcomes": [_outcome_row(item) for item in found.outcomes],
         "broken": [
-            _objective_row(*one) | ({"by_check": True} if one in by_checks else {}) for one in found.broken
+            _objective_row(*one) | {mark: True for mark, marked in marks.items() if one in marked}
+            for one in found.broken
         ],
         "unshown": [_objective_row(name, domain) for name, domain in found.unshown],
         "unknown": list(found.unknown),
@@ -43,12 +47,102 @@ def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> di
         "needed_vantages": list(needed_vantages(found.witnesses)),
         "idle": [to_plain(item) for item in found.idle],
         **({"notes": list(found.notes)} if found.notes else {}),
-        **({"rto": list(rto)} if rto else {}),
+        **({"rto": rto_rows} if rto else {}),
+        "reserve": list(_reserve_rows(found)),
+        "objectives": len(found.promises) + len(rto),
+        "objective_results": [*_survives_results(found), *map(_rto_result, rto_rows)],
         "holds": not found.broken
         and all(item["holds"] for item in rto)
         and not found.unshown
         and all(item.enough for item in found.witnesses)
         and not any(item.promised for item in found.idle),
+    }
+
+
+def brief_outcome(row: Mapping[str, Any]) -> dict[str, Any]:
+    """An outcome for the status, which must stay small. It keeps the worst answers."""
+    forecasts = sorted(row["forecast"], key=lambda forecast: -Answer(forecast["answer"]).rank)
+    return {key: value for key, value in row.items() if key != "clients"} | {
+        "forecast": forecasts[:FORECASTS_KEPT]
+    }
+
+
+def _usual_losses(found: Survivability) -> list[LossOutcome]:
+    """The losses to prepare for: of one domain, and of a whole provider only if an objective or the question asks for that."""
+    singles = [outcome for outcome in found.outcomes if len(outcome.domains) == 1]
+    return [
+        one for one in singles if one.promised or one.domains[0].kind is not DomainKind.PROVIDER
+    ] or singles
+
+
+def _reserve_rows(found: Survivability) -> Iterator[dict[str, Any]]:
+    """For each cluster and resource, the loss that needs the most."""
+    most: dict[ClusterName, dict[str, tuple[int, Domain]]] = {}
+    for outcome in _usual_losses(found):
+        for cluster, needs in outcome.needs.items():
+            for resource, amount in needs.amounts():
+                if amount > most.setdefault(cluster, {}).get(resource, (0,))[0]:
+                    most[cluster][resource] = (amount, outcome.domains[0])
+    for cluster, resources in sorted(most.items()):
+        free = found.free[cluster].by_name() if cluster in found.free else None
+        needs_rows = [
+            {"resource": name, "needed": amount, "free": free and free.get(name, 0), "loss": str(loss)}
+            for name, (amount, loss) in resources.items()
+        ]
+        yield {"cluster": cluster, "needs": needs_rows}
+
+
+def _rto_row(allowance: Allowance, found: Survivability) -> dict[str, Any]:
+    """Nobody can predict how long a person takes, so `needed_s` is then None. `least_s` is the time without them."""
+    name, least_s = allowance["application"], allowance["needed_s"]
+    stuck = (
+        (outcome.domains[0], forecast.answer)
+        for outcome in _usual_losses(found)
+        for forecast in outcome.forecasts
+        if forecast.application == name and (forecast.commands or forecast.answer is Answer.NO)
+    )
+    loss, answer = next(stuck, (None, None))
+    if loss is None:
+        return {**allowance, "least_s": least_s}
+    sentence = (
+        f"{name} has an rto objective of {allowance['rto_s']:g} s, but no recovery time is predicted: "
+        f"{'it would not recover fully from' if answer is Answer.NO else 'it needs a person after'} the loss of {loss}. "
+        f"Detection, pods and the TTL alone take {least_s:g} s"
+    )
+    return {**allowance, "needed_s": None, "least_s": least_s, "sentence": sentence}
+
+
+def _survives_results(found: Survivability) -> Iterator[dict[str, Any]]:
+    idle = {workload.application for workload in found.idle}
+    for name, kind in found.promises.items():
+        answers = [
+            (outcome, forecast)
+            for outcome in found.outcomes
+            if name in outcome.promised
+            for forecast in outcome.forecasts
+            if forecast.application == name
+        ]
+        missed = [f"loss of {one.domains[0]}: {own.why}" for one, own in answers if name in one.broken]
+        missed += ["a workload runs in no cluster"] * (name in idle)
+        unknown = [f"loss of {one.domains[0]}: {own.why}" for one, own in answers if name in one.unshown]
+        yield {
+            "application": name,
+            "objective": "survives",
+            "value": str(kind),
+            "state": "missed" if missed else "unknown" if unknown else "met",
+            "needs_person": any(forecast.commands for _, forecast in answers),
+            "why": next(iter(missed or unknown), ""),
+        }
+
+
+def _rto_result(row: Mapping[str, Any]) -> dict[str, Any]:
+    return {
+        "application": row["application"],
+        "objective": "rto",
+        "value": exact_duration(row["rto_s"]),
+        "state": "met" if row["holds"] else "missed",
+        "needs_person": row["needed_s"] is None,
+        "why": "" if row["holds"] else row["sentence"],
     }
 
 
@@ -61,6 +155,8 @@ def _outcome_row(item: LossOutcome) -> dict[str, Any]:
     return {
         "domains": [str(domain) for domain in item.domains],
         "survives": item.survives,
+        "answer": item.answer.value,
+        "forecast": to_plain(item.forecasts),
         "lost": item.lost,
         "replaced": item.replaced,
         "waiting": item.waiting,
@@ -114,6 +210,8 @@ def _summarise_objectives(found: Survivability) -> str:
             "all `survives` objectives are met, but the loss of "
             f"{', '.join(lost[:DOMAINS_LISTED])} needs manual action: {waiting[0]}"
         )
+    if lost and not any(item.short for item in found.outcomes):
+        return f"all `survives` objectives are met, but the loss of {', '.join(lost[:DOMAINS_LISTED])} needs a person{told}"
     if lost:
         return (
             "all `survives` objectives are met, but replicas would be missing after "

@@ -12,13 +12,12 @@ from dataclasses import replace
 from failover.model.policy import OnShortage
 from failover.planner.placement.engine.problem import EngineProblem
 from failover.planner.placement.engine.solution import ArraySolution
-from failover.planner.placement.engine.solve import Engine, solve
-from failover.planner.placement.engine.survivability import lose_domain, survivability
+from failover.planner.placement.engine.solve import solve
 from tests.benchmarks.peak_memory import peak_mib
-from tests.benchmarks.planner.fleet import BIG, domains_of, make_fleet
+from tests.benchmarks.planner.fleet import BIG, make_fleet
 
 
-def main(load: float, all_domains: bool) -> dict[str, object]:
+def main(load: float) -> dict[str, object]:
     """Everything that is measured at one load."""
     problem = make_fleet(replace(BIG, load=load))
     gc.freeze()
@@ -35,29 +34,28 @@ def main(load: float, all_domains: bool) -> dict[str, object]:
     running = as_running(problem, plan)
     del plan, rules
     gc.freeze()  # what goes in is nobody's garbage, here as above
-    regions = domains_of(problem, "region")
-    engine = Engine.of(running)
+    regions = sorted({site.domains["region"] for site in problem.sites})
     losses = []
-    for domain in regions[:: len(regions) // 5][:5]:
+    for region in regions[:: len(regions) // 5][:5]:
+        after = without_region(running, region)
         began = time.process_time()
-        engine.lose(domain.sites)
+        solve(after)
         losses.append(time.process_time() - began)
-    del engine  # nobody who asks for all regions holds another engine's arrays meanwhile
-    gc.collect()
-    began = time.process_time()
-    survivals = survivability(running, regions)
-    result |= {
-        "losses_s": losses,
-        "regions_s": time.process_time() - began,
-        "regions_unplaced": sum(survival.unplaced for survival in survivals),
-    }
-    if all_domains:
-        began = time.process_time()
-        engine = Engine.of(running)
-        for domain in domains_of(problem, "provider", "region", "cluster"):
-            lose_domain(engine, domain)
-        result["all_s"] = time.process_time() - began
-    return result
+    return result | {"losses_s": losses}
+
+
+def without_region(problem: EngineProblem, region: str) -> EngineProblem:
+    """The problem that an evacuation poses: the region's sites are closed, and its replicas are missing."""
+    lost = {site.name for site in problem.sites if site.domains["region"] == region}
+    sites = tuple(
+        replace(site, open=False, free=None) if site.name in lost else site for site in problem.sites
+    )
+    demands = tuple(
+        replace(demand, current={name: count for name, count in demand.current.items() if name not in lost})
+        for demand in problem.demands
+        if not lost.isdisjoint(demand.current)
+    )
+    return replace(problem, sites=sites, demands=demands)
 
 
 def as_running(problem: EngineProblem, plan: ArraySolution) -> EngineProblem:
@@ -89,4 +87,4 @@ def as_running(problem: EngineProblem, plan: ArraySolution) -> EngineProblem:
 
 
 if __name__ == "__main__":
-    sys.stdout.write(json.dumps(main(float(sys.argv[1]), "--all" in sys.argv)) + "\n")
+    sys.stdout.write(json.dumps(main(float(sys.argv[1]))) + "\n")

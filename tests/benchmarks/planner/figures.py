@@ -20,7 +20,7 @@ ONE_THREAD = {"OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1"}
 
 def big() -> list[Figure]:
     """100,000 workloads over 1,000 clusters at 90 % and 97 % load."""
-    at90, at97 = _big("0.90", "--all"), _big("0.97")
+    at90, at97 = _big("0.90"), _big("0.97")
     name = "planner-big"
     return [
         _figure(name, "full plan at 90 %", "s", 5, at90["plan_s"]),
@@ -28,9 +28,6 @@ def big() -> list[Figure]:
         _figure(name, "unplaced at 90 %", "%", 0.1, at90["unplaced_percent"]),
         _figure(name, "one region lost at 90 %", "s", 0.3, *at90["losses_s"]),
         _figure(name, "one region lost at 97 %, shedding", "s", 1, *at97["losses_s"]),
-        _figure(name, "survivability of 50 regions at 90 %", "s", 10, at90["regions_s"]),
-        _figure(name, "survivability of 50 regions at 97 %", "s", 30, at97["regions_s"]),
-        _figure(name, "survivability of 1,060 domains at 90 %", "s", 60, at90["all_s"]),
     ]
 
 

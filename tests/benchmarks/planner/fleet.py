@@ -16,7 +16,6 @@ from failover.planner.placement.engine.problem import (
     EngineSite,
     EngineSpread,
     EngineStrategy,
-    SiteGroup,
     SiteRule,
 )
 
@@ -54,18 +53,6 @@ def make_fleet(shape: Shape) -> EngineProblem:
     demands = _workloads(random, shape, of_region, size)
     sites = _sites(random, shape, of_region, size, demands)
     return EngineProblem(sites=sites, demands=demands)
-
-
-def domains_of(problem: EngineProblem, *kinds: str) -> list[SiteGroup]:
-    """The domains of these kinds, `cluster` among them, by kind and name."""
-    found: dict[tuple[str, str], list[str]] = {}
-    for site in problem.sites:
-        for kind in kinds:
-            name = site.name if kind == "cluster" else site.domains[kind]
-            found.setdefault((kind, name), []).append(site.name)
-    return [
-        SiteGroup(kind=kind, name=name, sites=tuple(names)) for (kind, name), names in sorted(found.items())
-    ]
 
 
 def _regions_of_clusters(random: np.random.Generator, shape: Shape) -> np.ndarray:

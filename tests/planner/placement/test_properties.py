@@ -166,24 +166,6 @@ def the_cost_pass_preserves_groups_minimums_and_spreads(problem: EngineProblem, 
 
 
 @few
-@given(problem=problems(running=True), order=st.lists(st.integers(0, 4), min_size=1, max_size=4))
-def test_a_loss_in_passing_leaves_nothing_behind(problem: EngineProblem, order: list[int]) -> None:
-    """A reused engine gives the same result for each loss as a new one, and leaves no more replicas unplaced than `lose`."""
-    names = [site.name for site in problem.sites]
-    engine = Engine.of(problem)
-    counts = [1 + at % len(names) for at in order]
-    in_passing = {count: Engine.of(problem).lose_reusing_state(names[:count]) for count in set(counts)}
-    for_good = {count: Engine.of(problem).lose(names[:count]) for count in set(counts)}
-    for count in counts:
-        again, fresh = engine.lose_reusing_state(names[:count]), in_passing[count]
-        assert (again.state.held == fresh.state.held).all()
-        assert (again.state.free == fresh.state.free).all()
-        assert again.unplaced == fresh.unplaced
-        assert again.shed == fresh.shed
-        assert sum(again.unplaced.values()) <= sum(for_good[count].unplaced.values())
-
-
-@few
 @given(problem=problems(), factor=st.integers(2, 5))
 def test_where_everything_fits_more_capacity_places_no_fewer(problem: EngineProblem, factor: int) -> None:
     roomy = replace(

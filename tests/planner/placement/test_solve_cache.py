@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given, settings
 
 from failover.planner.placement.engine import solve_cache
-from failover.planner.placement.engine.problem import EngineProblem, SiteGroup
+from failover.planner.placement.engine.problem import EngineProblem
 from failover.planner.placement.engine.solve import solve
-from failover.planner.placement.engine.solve_cache import solve_cached, survivability_cached
+from failover.planner.placement.engine.solve_cache import solve_cached
 from tests.planner.placement.problems import anywhere, demand, fleet, problems, site
 
 
@@ -56,13 +56,3 @@ def test_what_is_answered_again_is_what_would_be_found_again(problem: EngineProb
         for place in problem.sites:
             assert twice.why(one.key, place.name) == fresh.why(one.key, place.name)
     assert (twice.unplaced, twice.findings) == (fresh.unplaced, fresh.findings)
-
-
-def test_losses_are_simulated_again_for_another_problem_or_question() -> None:
-    a, b = ([SiteGroup(kind="cluster", name=name, sites=(name,))] for name in ("a1", "b1"))
-    solve_cached(asked(8))
-    first = survivability_cached(asked(8), a, losses=False)
-    assert survivability_cached(asked(8), a, losses=False) is first
-    assert survivability_cached(asked(8), b, losses=False)[0].domain == b[0]
-    assert survivability_cached(asked(8), a, losses=True) is not first
-    assert survivability_cached(asked(9), a, losses=False) is not first

@@ -12,11 +12,9 @@ from failover.planner.placement.engine.problem import (
     EngineShed,
     EngineSpread,
     EngineStrategy,
-    SiteGroup,
     Unsatisfiable,
 )
-from failover.planner.placement.engine.solve import Engine, solve
-from failover.planner.placement.engine.survivability import lose_domain, survivability
+from failover.planner.placement.engine.solve import solve
 from tests.planner.placement.problems import anywhere, demand, fleet, site
 
 
@@ -358,26 +356,6 @@ def test_an_absurd_price_counts_as_none_and_is_told() -> None:
 def test_headroom_is_left_alone() -> None:
     plan = solve(fleet([site("a1", 100)], [demand("web", 100, anywhere("a1"))], headroom=0.05))
     assert plan.placed("web") == {"a1": 95}
-
-
-def test_survivability_says_what_each_loss_would_mean() -> None:
-    """Region a can be lost; region b holds more than a has free, and nobody may shed."""
-    web = demand("web", 8, anywhere("a1", "b1"), current={"a1": 2, "b1": 6})
-    domains = [SiteGroup(kind="region", name=name, sites=(f"{name}1",)) for name in "ab"]
-    found = survivability(fleet([site("a1", 4), site("b1", 10)], [web]), domains)
-    assert [(s.lost, s.replaced, s.unplaced, s.shed, s.survives) for s in found] == [
-        (2, 2, 0, 0, True),
-        (6, 4, 2, 0, False),
-    ]
-    assert found[1].victims == (("web", 2),)
-
-
-def test_a_loss_leaves_the_prepared_arrays_as_they_were() -> None:
-    web = demand("web", 8, anywhere("a1", "b1"), current={"a1": 2, "b1": 6})
-    engine = Engine.of(fleet([site("a1", 9), site("b1", 10)], [web]))
-    domain = SiteGroup(kind="cluster", name="b1", sites=("b1",))
-    assert lose_domain(engine, domain) == lose_domain(engine, domain)
-    assert engine.solve().placed("web") == {"a1": 2, "b1": 6}
 
 
 def test_what_a_command_imports_does_without_numpy() -> None:

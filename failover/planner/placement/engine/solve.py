@@ -39,8 +39,6 @@ SMALL_ROWS = 250_000
 ROUNDS_FACTOR_MAX = 6
 """Smaller problems get more rounds, up to this many times as many."""
 REPAIR_DEPTH = 2
-SMALL_LOSS_SHARE = 0.03
-"""A loss that needs less than this share of the free capacity is first placed without shadow prices."""
 
 
 @value_type
@@ -48,13 +46,12 @@ class Effort:
     """Limits how much work one plan may take.
 
     Shadow prices are adjusted for `iterations` rounds before the first tier, and for `again` rounds before each further tier.
-    Small problems get up to `more` times as many rounds. If more than the share `tight` of a tier stays unplaced, the tier is
+    Small problems get more rounds. If more than the share `tight` of a tier stays unplaced, the tier is
     placed again with small replicas first. `attempts` limits the repair searches, and `repacks` allows repacking.
     """
 
     iterations: int
     again: int
-    more: int = ROUNDS_FACTOR_MAX
     tight: float
     attempts: int
     repacks: bool = True
@@ -168,7 +165,7 @@ class Engine:
                 later = begin + np.flatnonzero(state.missing[begin:] > 0)
                 rounds = effort.iterations if prices is None else effort.again
                 if rounds or prices is None:
-                    rounds *= self._capped_rounds_factor(later, effort.more)
+                    rounds *= self._rounds_factor(later)
                     prices = shadow_prices(state, weight, later, rounds, prices)
                 set_prices(plan, demands, prices)
                 _place_best(plan, demands, self.size, effort.tight)
@@ -196,9 +193,9 @@ class Engine:
         if (by_cost := np.flatnonzero(self.prepared.strategy == COST)).size:
             lower_cost(state, self.spreads, self.index, by_cost)
 
-    def _capped_rounds_factor(self, demands: Ints, more: int) -> int:
+    def _rounds_factor(self, demands: Ints) -> int:
         rows = int((self.prepared.start[demands + 1] - self.prepared.start[demands]).sum())
-        return min(rounds_factor(rows), more)
+        return rounds_factor(rows)
 
 
 def rounds_factor(rows: int) -> int:

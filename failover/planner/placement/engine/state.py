@@ -42,18 +42,11 @@ class EngineState:
     @classmethod
     def begin(cls, prepared: PreparedProblem) -> "EngineState":
         """Returns a state that keeps all running replicas, with the missing replicas still to be placed."""
-        state = cls.standing(prepared)
-        state.missing = np.maximum(0, prepared.replicas - segment_sums(state.held, prepared.start))
-        return state
-
-    @classmethod
-    def standing(cls, prepared: PreparedProblem) -> "EngineState":
-        """Returns a state that keeps all running replicas and has nothing to place."""
         return cls(
             prepared=prepared,
             held=prepared.current.copy(),
             kept=prepared.current.copy(),
-            missing=np.zeros(len(prepared.demands), dtype=np.int64),
+            missing=np.maximum(0, prepared.replicas - segment_sums(prepared.current, prepared.start)),
             free=prepared.free.copy(),
             takes=prepared.takes.copy(),
             most=prepared.maximum,
