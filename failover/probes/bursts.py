@@ -33,7 +33,7 @@ class BurstSender:
     emit: Callable[[ProbeDefinition, ProbeResult, int, float], None]
     report: Report
     caps: RateCaps
-    is_rechecking: Callable[[ProbeKey], bool]
+    must_wait: Callable[[ProbeKey], bool]
     _order: BurstOrder | None = None
     _valid_until: float = 0.0
     _tasks: dict[ProbeKey, asyncio.Task[None]] = field(default_factory=dict)
@@ -54,8 +54,7 @@ class BurstSender:
         """Reports only whole rounds. Time-outs end last, so part of a round would look too good."""
         while (order := self._order) and key in order.targets and (definition := self.listed(key)):
             began, request = self.clock.now().mono, as_check(definition)
-            # Rechecks are quick already, and both together could trip a rate limit.
-            if began > self._valid_until or self.is_rechecking(key):
+            if began > self._valid_until or self.must_wait(key):
                 return
             results = await asyncio.gather(*(self._send_nth(request, one) for one in range(ROUND_PROBES)))
             for result, count in sum_round(results, order.slow_ms):

@@ -151,7 +151,7 @@ class ProbeRunner:
             ),
             report=report,
             caps=self._caps,
-            is_rechecking=lambda key: self._rechecks.is_rechecking(key),
+            must_wait=lambda key: self._rechecks.delays_burst(key),
         )
         self._rechecks = RecheckSender(
             clock=clock,

@@ -5,6 +5,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from functools import partial
+from math import inf
 
 from failover.model.bursts import ProbeKey, as_check
 from failover.model.observation import ProbeDefinition, ProbeResult
@@ -21,6 +22,8 @@ from failover.probes.rate_caps import RateCaps
 from failover.supervision import Report, start_task
 
 LOOKS_REMEMBERED = 512
+BURSTS_WAIT_S, BURSTS_WAIT_EVERY_S = 6.0, 30.0
+"""Bursts wait for failing rechecks this long at most, and this often: in a lossy region, some recheck fails all the time."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -35,6 +38,8 @@ class RecheckSender:
     caps: RateCaps
     _left: dict[ProbeKey, int] = field(default_factory=dict)
     _quick_left: dict[ProbeKey, int] = field(default_factory=dict)
+    _failing: set[ProbeKey] = field(default_factory=set)
+    _wait_began: float = -inf
     _obeyed: deque[str] = field(default_factory=lambda: deque(maxlen=LOOKS_REMEMBERED))
     _tasks: set[asyncio.Task[None]] = field(default_factory=set)
 
@@ -56,8 +61,14 @@ class RecheckSender:
             for definition in definitions:
                 self.begin(definition, QUICK_RECHECKS)
 
-    def is_rechecking(self, key: ProbeKey) -> bool:
-        return bool(self._left.get(key))
+    def delays_burst(self, key: ProbeKey) -> bool:
+        """Whether a burst of this probe must wait. Rechecks are quick already, and both together could trip a rate limit.
+
+        All bursts wait while the rechecks of any endpoint keep failing. That endpoint may be dead, and on a busy machine the
+        handshakes of bursts would delay its suspension.
+        """
+        may_wait = self.clock.now().mono - self._wait_began < BURSTS_WAIT_S
+        return any(self._left.get(rechecked) for rechecked in (key, *(self._failing if may_wait else ())))
 
     def stop(self) -> None:
         for task in self._tasks:
@@ -79,10 +90,15 @@ class RecheckSender:
                 await self.clock.sleep(RECHECK_EVERY_S / 2 if is_quick else RECHECK_EVERY_S)
         finally:
             del self._left[key], self._quick_left[key]
+            self._failing.discard(key)
 
     async def _recheck(self, definition: ProbeDefinition) -> None:
         started = self.clock.now().mono
         result = await self.send(as_check(definition))
         if not result.outcome.counts_as_failure and definition.key in self._left:
             self._left[definition.key] = 0
+        elif definition.key in self._left:
+            self._failing.add(definition.key)
+            if started - self._wait_began >= BURSTS_WAIT_EVERY_S:
+                self._wait_began = started
         self.emit(definition, result, started)
