@@ -60,7 +60,6 @@ LONG = (
     "outages/test_fleets.py",
     "paging/test_incidents.py::test_a_region_that_flaps",
     "planner/placement/test_preferences.py",
-    "planner/placement/test_properties.py::test_a_loss_in_passing",
     "planner/placement/test_properties.py::test_the_same_problem_in_another_order",
     "planner/placement/test_repack.py::test_what_comes_before_the_number_placed",
     "project/test_lowest_versions.py",

@@ -442,3 +442,23 @@ def test_lag_does_not_excuse_an_error_that_the_server_has_answered(status: int, 
         )
 
     assert run_virtual(story()).outcome.counts_as_failure is counts
+
+
+def test_bursts_wait_while_another_endpoint_may_be_dead_but_not_for_good() -> None:
+    async def story() -> list[bool]:
+        bench = Bench()
+        failing = asking("c", interval_s=5.0, rechecked=True)
+        bench.runner.update([failing], "g")
+        await bench.clock.sleep(6)
+        rechecks, other, waits = bench.runner._rechecks, asking("d").key, []
+        bench.prober.outcome = Outcome.REFUSED
+        for _ in range(25):
+            waits.append(rechecks.delays_burst(other))
+            rechecks.begin(failing)
+            await bench.clock.sleep(1)
+        bench.runner.stop()
+        return waits
+
+    waits = run_virtual(story())
+    assert waits[:4] == [False, True, True, True]
+    assert not any(waits[8:])

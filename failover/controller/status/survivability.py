@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
-from failover.forecast.outcome import LossOutcome, Survivability
+from failover.forecast.outcome import Answer, LossOutcome, Survivability
 from failover.forecast.witnesses import needed_vantages, undetectable_losses
 from failover.model.codec import to_plain
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
