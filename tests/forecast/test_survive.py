@@ -9,7 +9,8 @@ from failover.cli.views.survivability import show
 from failover.controller.status.survivability import survivability_row
 from failover.forecast import losses_of, survivability
 from failover.forecast.outcome import LossOutcome
-from failover.model.ids import Domain, DomainKind
+from failover.model.ids import ApplicationName, Domain, DomainKind
+from failover.model.inventory import Demand
 from failover.model.plan import RunKind
 from failover.model.policy import OnShortage
 from failover.model.resources import Resources
@@ -176,7 +177,7 @@ def test_a_cluster_that_no_application_names_may_stay_unseen() -> None:
 def test_what_serves_nobody_today_is_not_empty() -> None:
     world = World().judge("west", VerdictKind.DATA_PLANE_DOWN)
     assert of(world, DomainKind.REGION, "west").lost == 6
-    world = World()
+    world = World(demands=[Demand(application=ApplicationName("shop"), workload=ref(), replicas=18)])
     world.finished(world.lose("west"))
     assert of(world, DomainKind.REGION, "west").lost == 0, "what was moved away from it runs elsewhere"
 

@@ -10,11 +10,11 @@ from typing import Any
 
 from failover.controller.decisions.offered_commands import request_of_command
 from failover.lab.simulation.autoscalers import autoscale
+from failover.lab.simulation.client_load import follow_clients
 from failover.lab.simulation.faults.clusters import kill_clusters
 from failover.lab.simulation.fleet import API, BOOKS, DATABASE_SEEDS, MAIN_WORKLOADS, shape_of
 from failover.lab.simulation.judge.witness import Witness
 from failover.lab.simulation.oracles.base import Runs
-from failover.lab.simulation.player import follow_clients
 from failover.lab.simulation.simulated_operators import deploy_first_version, end_of_run
 from failover.lab.simulation.waiting import wait_until_healthy
 from failover.lab.simulation.world import SimulatedWorld
