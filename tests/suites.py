@@ -126,6 +126,7 @@ COMPUTE_FOR_LONG = (
     "dnszones/test_changes_split_to_limits.py",
     "dnszones/test_selftest.py",
     "kube/test_following.py",
+    "forecast/test_trials.py",
     "model/test_codec.py::test_everything_survives",
     "planner/placement/test_properties.py",
     "planner/placement/test_repack.py",

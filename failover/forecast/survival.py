@@ -151,7 +151,7 @@ class Forecaster:
             findings[obstacle.application].obstacles.append(obstacle)
         for finding in takeovers:
             for name in finding.applications:
-                findings[name].caveats.append(finding.sentence)
+                findings[name].caveats.append(f"{finding.risk.answer.name.lower()}: {finding.sentence}")
         for risk in self._risks:
             if risk.target not in lost and risk.running & lost:
                 findings[risk.application].doubts.append(risk.sentence)

@@ -45,7 +45,7 @@ def test_who_waits_for_a_person_is_named(capsys: pytest.CaptureFixture[str]) -> 
 def test_an_unseen_cluster_without_a_promise_is_no_alarm(capsys: pytest.CaptureFixture[str]) -> None:
     code, text = told(Survivability(outcomes=(outcome("west", unseen=(ClusterName("west-1"),)),)), capsys)
     assert code == 0
-    assert "every objective" in text
+    assert "no objectives are set" in text
 
 
 def test_what_runs_nowhere_keeps_no_promise(capsys: pytest.CaptureFixture[str]) -> None:

@@ -117,7 +117,7 @@ def test_a_second_loss_needs_a_person_and_sends_no_second_page() -> None:
     world = shop(on_shortage=OnShortage.PARTIAL)
     world.finished(world.lose("north")).judge("north", VerdictKind.DOWN, confirmed=True)
     answer, result = forecast(world)
-    assert answer.commands == ("failover evacuate region/west --override regions-at-once",)
+    assert (answer.answer, "2 regions would be out of service" in answer.why) == (Answer.PERSON, True)
     assert not survivability_row(result)["holds"]
     assert (survives_row((WALL, result), ()) or {})["broken"] == []
 

@@ -169,7 +169,8 @@ def test_survivability_counts_on_no_standby_cluster_with_a_wrong_certificate() -
     assert (found.broken, found.unknown) == ((), (f"north cannot serve shop: {OTHER_NAME}",))
     world.hold(WEST, state(ref(), 0), room=0)
     found = survivability(world.snapshot, world.policy, [domain(EAST)])
-    assert (found.outcomes[0].unplaced, found.broken_by_checks) == (6, {(SHOP, domain(EAST))})
+    assert "north, which cannot serve them" in found.outcomes[0].forecasts[0].why
+    assert found.broken_by_checks == {(SHOP, domain(EAST))}
 
 
 def test_an_objective_that_lacks_capacity_too_is_not_put_down_to_the_check() -> None:

@@ -19,6 +19,7 @@ from failover.model.ids import DomainKind
 from failover.model.plan import Plan, RunKind
 from failover.model.snapshot import Snapshot
 from failover.model.verdict import VerdictKind
+from failover.model.policy import Mode
 from failover.model.zones import Publish
 from failover.planner.desired.policy_updates import unlisted_workloads
 from tests.planner.fleet import (
@@ -84,7 +85,7 @@ def unread_standby() -> Delivered:
     """West serves, and east stands by without replicas."""
     web = workload(clusters=(*placed("west"), replace(placed("east")[0], group=1)))
     name = dns(publish=Publish.FIRST, clusters=("west", "east"))
-    shop = application(workloads=(web,), dns=(name,), survives=DomainKind.REGION)
+    shop = application(workloads=(web,), dns=(name,), survives=DomainKind.REGION, mode=Mode.AUTO)
     world = Delivered(applications=[shop], record_sets=[records(address("west"))])
     world.hold("east", state(ref(), 0)).hold("north")
     return world
