@@ -96,7 +96,7 @@ def findings_of(
             own.part = own.part if any(wait.evacuates for wait in own.waits) else parts[0]
             early = prescaled.get(name) if application.on_shortage is not OnShortage.HOLD else None
             own.unplaced = replicas.unplaced_replicas(application, early or own.part, run.lost)
-    shed_to = {}
+    shed_to: dict[tuple[ClusterName, WorkloadRef], int] = {}
     for name, own in findings.items():
         made = run.automatic if own.part is automatic.get(name) else run.by_hand
         for (owner, ref), count in replicas.shed_replicas(made, name).items() if own.part.sheds else ():

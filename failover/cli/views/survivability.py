@@ -115,7 +115,7 @@ def _show_applications(outcomes: Sequence[Row], *, wide: bool) -> str:
 def _cells(forecast: Row) -> tuple[str, ...]:
     recovery_s, load = forecast["recovery_s"], forecast["load_percent"]
     return (
-        ANSWERS.get(forecast["answer"], forecast["answer"]),
+        ANSWERS.get(forecast["answer"], "unknown"),
         "-" if recovery_s is None else f"{recovery_s:.0f} s",
         "-" if load is None else f"{load} %",
     )
