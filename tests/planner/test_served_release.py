@@ -11,16 +11,17 @@ from failover.cli.views.survivability import show
 from failover.controller.drills.readiness import release_refusals, survivability_refusals
 from failover.controller.state.images import ImageTracker
 from failover.controller.status.survivability import survivability_row
+from failover.forecast import survivability
+from failover.forecast.outcome import LossOutcome
 from failover.model.delivery import Certainty, Delivery, Tool
 from failover.model.holds import HoldAbility, ReplicaHolds
 from failover.model.ids import DomainKind
 from failover.model.plan import Plan, RunKind
 from failover.model.snapshot import Snapshot
 from failover.model.verdict import VerdictKind
+from failover.model.policy import Mode
 from failover.model.zones import Publish
-from failover.planner import survivability
 from failover.planner.desired.policy_updates import unlisted_workloads
-from failover.planner.what_if.survival import LossOutcome
 from tests.planner.fleet import (
     EAST,
     NOW,
@@ -84,7 +85,7 @@ def unread_standby() -> Delivered:
     """West serves, and east stands by without replicas."""
     web = workload(clusters=(*placed("west"), replace(placed("east")[0], group=1)))
     name = dns(publish=Publish.FIRST, clusters=("west", "east"))
-    shop = application(workloads=(web,), dns=(name,), survives=DomainKind.REGION)
+    shop = application(workloads=(web,), dns=(name,), survives=DomainKind.REGION, mode=Mode.AUTO)
     world = Delivered(applications=[shop], record_sets=[records(address("west"))])
     world.hold("east", state(ref(), 0)).hold("north")
     return world
