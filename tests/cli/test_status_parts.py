@@ -45,6 +45,19 @@ def test_a_loss_counts_only_for_the_names_that_it_concerns(name: str, concerned:
     assert bool(json.loads(shown(status, name, render.Format.JSON))["conditions"]) is concerned
 
 
+def test_a_lost_region_is_not_ok_even_after_its_evacuation() -> None:
+    status = run(lose(serving(healthy_fleet())), "done")
+    assert not shown(status, "south").startswith("OK")
+    assert "south-1 does not serve" in shown(status, "south")
+
+
+def test_a_drained_region_says_that_nothing_runs_there() -> None:
+    status: Any = serving(healthy_fleet())
+    for application in status["applications"]:
+        application["clusters"][0] |= {"ready": 0, "wanted": 0}
+    assert shown(status, "north").startswith("OK: region/north: No application runs there.")
+
+
 def test_an_application_is_shown_alone() -> None:
     status = serving(healthy_fleet())
     assert all("ledger" not in shown(status, "shop", output) for output in render.Format)

@@ -21,7 +21,6 @@ from failover.cli.views.status_safety import safety_line
 from failover.cli.views.status_tables import headline_colour, show_part_tables, show_wide
 from failover.model.text import counted, join_abbreviated, one_line
 from failover.model.user import User
-from failover.status.attribution import failing_clusters
 from failover.status.condition import Condition, Rank, Shown
 from failover.status.document import Status
 from failover.status.headline import effect_of, headline_of
@@ -89,7 +88,9 @@ def _screen_lines(
     body = [line for block in blocks for line in block]
     table, listed = application_lines(
         focus.status,
-        affected_applications(focus.status, causes) or focus.status["applications"],
+        focus.status["applications"]
+        if focus.name
+        else affected_applications(status, causes) or status["applications"],
         causes[: len(blocks)],
         screen,
         rows_max=TABLE_ROWS_MAX if spare is None else max(1, min(TABLE_ROWS_MAX, spare - len(body))),
@@ -136,6 +137,8 @@ def _headlines(status: Status, focus: Focus) -> list[Coloured]:
     word, sentence = headline_of(status, conditions)
     if focus.name:
         sentence = f"{focus.name}: {_effect_within(focus)}"
+        # A fleet is OK once it has evacuated a lost region, but that region is not.
+        word = "WARNING" if word == "OK" and _down_within(focus) else word
     elif any(one.rank is not Rank.NONE for one in conditions):
         sentence = effect_of(status, focus.causes)
     if not is_current(status):
@@ -152,19 +155,29 @@ def _headlines(status: Status, focus: Focus) -> list[Coloured]:
     return [Coloured(f"{word}: {sentence}", headline_colour(word, conditions))]
 
 
+def _down_within(focus: Focus) -> list[str]:
+    clusters = focus.status["clusters"] if "/" in focus.name else ()
+    return [cluster["name"] for cluster in clusters if cluster["verdict"] in NOT_SERVING]
+
+
 def _effect_within(focus: Focus) -> str:
-    """Like `effect_of`, but first says which of a domain's clusters do not serve."""
-    clusters = focus.status["clusters"]
-    down = [cluster["name"] for cluster in clusters if cluster["verdict"] in NOT_SERVING]
-    if "/" not in focus.name or not down:
+    """Like `effect_of`. For a domain, it names the clusters that are down, and skips applications that have left it."""
+    if "/" not in focus.name:
         return effect_of(focus.status, focus.causes)
-    sentence = f"{join_abbreviated(down, 3)} {'do' if down[1:] else 'does'} not serve."
-    fails = any(is_failing(row) or failing_clusters(row) for row in focus.status["applications"])
-    return (
-        f"{sentence} {effect_of(focus.status, focus.causes)}"
-        if fails or len(down) < len(clusters)
-        else sentence
-    )
+    down = _down_within(focus)
+    present = [
+        row
+        for row in focus.status["applications"]
+        if is_failing(row)
+        or any(
+            place.get("published") or (place["wanted"] != 0 and place["cluster"] not in down)
+            for place in row["clusters"]
+        )
+    ]
+    sentences = [f"{join_abbreviated(down, 3)} {'do' if down[1:] else 'does'} not serve."] if down else []
+    if present:
+        sentences.append(effect_of({**focus.status, "applications": present}, focus.causes))
+    return " ".join(sentences) or "No application runs there."
 
 
 def _failing_since(status: Status, conditions: Sequence[Condition]) -> str | None:
