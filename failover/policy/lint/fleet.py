@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from failover.model.addresses import DOCUMENTATION_NETWORKS
 from failover.model.probe_addresses import why_probe_forbidden
 from failover.model.reasons import Problem
+from failover.model.text import counted
 from failover.model.timing import Timing
 from failover.policy.compile import Parsed, timing_of
 from failover.policy.fields import quote_value
@@ -245,7 +246,7 @@ def _check_vantages(item: Parsed, known: KnownNames, *, auto: bool) -> Iterator[
             yield item.marked.problem(("spec", "vantages"), sentence, warning=not auto)
         elif outside == quorum:
             sentence = (
-                f"only {quorum} vantages are outside region {region}, which is exactly a quorum. If one of them stops "
+                f"region {region} has only {counted(quorum, 'vantage')} outside it, which is exactly a quorum. If one stops "
                 "reporting, automation cannot confirm an outage of that region; five vantages are recommended"
             )
             yield item.marked.problem(("spec", "vantages"), sentence, warning=True)
