@@ -1,14 +1,15 @@
-"""Lays out an application's traffic history for `templates/charts.html`: two panels, each with one lane per cluster.
+"""Lays out a traffic history for `templates/charts.html`: the clusters' shares of traffic, stacked, and their failing shares.
 
-Lanes need no colour per cluster, and never hide each other. Paths are drawn in a box of 1000 by 100 that stretches to any
-width. Text stays outside that box, so it keeps its size on a phone.
+Paths are drawn in a box of 1000 by 100 that stretches to any width. Text stays outside that box, so it keeps its size on a
+phone.
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import groupby
-from math import inf
+from math import ceil, floor, inf
 from string import ascii_uppercase
 
 from failover.model.traffic_history import (
@@ -23,27 +24,32 @@ from failover.model.traffic_history import (
 LANES_MAX, MARK_LINES_MAX = 8, 4
 MARK_GAP_PERCENT = 7.0
 """Marks that are closer share a letter, so that letters do not overlap on a phone."""
-VISIBLE_HEIGHT = 6.0
-"""The least height of a share above zero."""
+VISIBLE_HEIGHT = 2.0
+"""The least height of a failing share above zero."""
+TICKS_MAX = 4
+TICK_STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400)
 SOURCES = {
-    (False,): "from the DNS records as last read, which clients follow as their caches expire",
+    (False,): "from the DNS records, which clients follow as their caches expire",
     (True,): "from Prometheus's request rates",
-    (False, True): "from Prometheus's request rates, and from the DNS records where rates were missing",
+    (False, True): "from Prometheus's request rates, or else from the DNS records",
     (): "unknown without a readable DNS record or Prometheus's request rates",
 }
+Span = tuple[int, int]
+"""A left and a right edge in the box."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChartLane:
-    """`area` and `known` are SVG paths: the share, and the times at which it is known. `description` is for screen readers."""
+    """One cluster or region. `area`, its band of the traffic, and `line`, its failing share, are SVG paths.
+
+    `traffic` and `failing` are its latest shares.
+    """
 
     name: str
     area: str
-    known: str
-    idle: str = ""
-    """The part of a failing `area` in which the cluster has no share of the traffic."""
-    latest: str
-    description: str
+    line: str
+    traffic: str
+    failing: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,16 +65,27 @@ class ChartMark:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TrafficChart:
-    """`scale` is the share of traffic that fills a lane, and `source` says how that share was measured."""
+    """`application` is "" for the chart of all. `failed` is the path of the failing share of all requests.
+
+    `traffic_gaps` and `failing_gaps` are the paths of the times without a measurement. `failing_top` is the percentage at the
+    top of that axis. `ticks` are the times on the other axis, each with its place in percent of the width.
+    """
 
     application: str
-    start: str
-    end: str
-    traffic: list[ChartLane]
-    failing: list[ChartLane]
-    scale: str
+    lanes: list[ChartLane]
+    failed: str
+    failed_now: str
+    traffic_gaps: str
+    failing_gaps: str
+    failing_top: int
+    ticks: list[tuple[float, str]]
     marks: list[ChartMark]
     source: str
+
+
+def is_eventful(history: TrafficHistory) -> bool:
+    """Whether a request has failed, or a cluster has lost or gained much of an application's traffic."""
+    return any(_harm(series, history.until) or _swing(series) > 0.1 for series in history.series.values())
 
 
 def worst_first(history: TrafficHistory) -> list[str]:
@@ -86,14 +103,29 @@ def traffic_chart(
 ) -> TrafficChart | None:
     """The chart of one application, between two Unix times. None if nothing was recorded then."""
     part = history.between(start, end, [application])
-    if not part.series:
-        return None
-    start, end = min(one[0].at for one in part.series.values()), part.until
+    lanes = {cluster: series for (_, cluster), series in part.series.items()}
+    return _chart(application, lanes, part) if lanes else None
+
+
+def fleet_chart(history: TrafficHistory, regions: Mapping[str, str]) -> TrafficChart | None:
+    """The chart of all applications by region. Each application counts the same. `regions`: the region of each cluster."""
+    measured = {
+        place: series
+        for place, series in history.series.items()
+        if any(point.traffic is not None for point in series)
+    }
+    by_region: dict[str, list[ShareSeries]] = {}
+    for (_, cluster), series in measured.items():
+        by_region.setdefault(regions.get(cluster, cluster), []).append(series)
+    weight = 1 / max(1, len({application for application, _ in measured}))
+    lanes = {region: _joined(members, weight) for region, members in by_region.items()}
+    return _chart("", lanes, history) if lanes else None
+
+
+def _chart(application: str, lanes: Mapping[str, ShareSeries], history: TrafficHistory) -> TrafficChart:
+    start, end = min(series[0].at for series in lanes.values()), history.until
     span_s = max(end - start, 1.0)
-    lanes = _folded({cluster: one for (_, cluster), one in part.series.items()}, end)
-    peak = max(one.traffic or 0.0 for series in lanes.values() for one in series)
-    scale = next((one for one in (0.02, 0.05, 0.1, 0.25, 0.5) if 0 < peak <= one), 1.0)
-    counted = {one.counted for series in part.series.values() for one in series if one.traffic is not None}
+    lanes = _folded(lanes, end)
 
     def percent(at: float) -> float:
         return round(100 * (at - start) / span_s, 1)
@@ -101,31 +133,97 @@ def traffic_chart(
     def clock(at: float) -> str:
         return datetime.fromtimestamp(at, UTC).strftime("%d %b %H:%M" if span_s > 43_200 else "%H:%M:%S")
 
+    # All lanes get a point wherever one of them has a point, so that they can be stacked. Even the shortest span is visible.
+    times = sorted({point.at for series in lanes.values() for point in series})
+    lefts = [min(round(10 * percent(at)), 996) for at in times]
+    spans = [(left, max(right, left + 4)) for left, right in zip(lefts, (*lefts[1:], 1000), strict=True)]
+    rows = {name: [point_at(series, at) for at in times] for name, series in lanes.items()}
+    columns = list(zip(*rows.values(), strict=True))
+    top = 0.1 if 0 < max(point.failing or 0.0 for row in rows.values() for point in row) <= 0.1 else 1.0
+    drawn, below = [], [0.0] * len(times)
+    for name, row in rows.items():
+        above = [
+            min(100.0, base + 100 * (point.traffic or 0.0)) for base, point in zip(below, row, strict=True)
+        ]
+        unused = row[-1].failing is None and row[-1].traffic == 0
+        drawn.append(
+            ChartLane(
+                name=name,
+                area=_band(spans, below, above),
+                line=_line(spans, [_height(point.failing, top) for point in row]),
+                traffic=share_text(row[-1].traffic),
+                failing="-" if unused else share_text(row[-1].failing),
+            )
+        )
+        below = above
+    failed, ground = [_failed_share(column) for column in columns], [0.0] * len(times)
+    unrouted = [all(point.traffic is None for point in column) for column in columns]
+    sources = {
+        point.counted for series in history.series.values() for point in series if point.traffic is not None
+    }
     return TrafficChart(
         application=application,
-        start=clock(start),
-        end=clock(end),
-        traffic=[
-            _lane(name, [(percent(one.at), one.traffic) for one in series], scale, "unknown")
-            for name, series in lanes.items()
-        ],
-        failing=[
-            replace(
-                _lane(name, [(percent(one.at), one.failing) for one in series], 1.0, unknown),
-                idle=_lane(
-                    name,
-                    [(percent(one.at), one.failing if one.traffic == 0 else 0) for one in series],
-                    1.0,
-                    "",
-                ).area,
-            )
-            for name, series in lanes.items()
-            for unknown in ["unused" if series[-1].traffic == 0 else "unknown"]
-        ],
-        scale=_share_text(scale),
-        marks=_lettered(part.marks, percent, clock),
-        source=SOURCES[tuple(sorted(counted))],
+        lanes=drawn,
+        failed=_band(spans, ground, [_height(share, top) or 0.0 for share in failed]),
+        failed_now=share_text(failed[-1]),
+        traffic_gaps=_band(spans, ground, [100.0 * gap for gap in unrouted]),
+        failing_gaps=_band(spans, ground, [100.0 * (share is None) for share in failed]),
+        failing_top=round(100 * top),
+        ticks=[(percent(at), text) for at, text in _ticks(start, span_s)],
+        marks=_lettered(history.marks, percent, clock),
+        source=SOURCES[tuple(sorted(sources))],
     )
+
+
+def _failed_share(points: Sequence[SharePoint]) -> float | None:
+    """The failing share of all requests. It is 0 only if every cluster that may have traffic is measured."""
+    failed = sum((point.failing or 0.0) * (point.traffic or 0.0) for point in points)
+    unmeasured = any(
+        point.failing is None if point.traffic else point.traffic is None and point.failing != 0
+        for point in points
+    )
+    return None if unmeasured and not failed else min(1.0, failed)
+
+
+def _height(share: float | None, top: float) -> float | None:
+    return max(VISIBLE_HEIGHT, 100 * share / top) if share else share
+
+
+def _band(spans: Sequence[Span], lows: Sequence[float], highs: Sequence[float]) -> str:
+    boxes = []
+    for (low, high), group in groupby(zip(spans, lows, highs, strict=True), key=lambda step: step[1:]):
+        steps = [span for span, _, _ in group]
+        if high > low:
+            boxes.append(f"M{steps[0][0]} {100 - low:.0f}V{100 - high:.0f}H{steps[-1][1]}V{100 - low:.0f}z")
+    return "".join(boxes)
+
+
+def _line(spans: Sequence[Span], heights: Sequence[float | None]) -> str:
+    """A line of steps, which breaks where the height is unknown."""
+    path, is_drawing = [], False
+    for height, group in groupby(zip(spans, heights, strict=True), key=lambda step: step[1]):
+        steps = [span for span, _ in group]
+        if height is not None:
+            path.append(f"{'V' if is_drawing else f'M{steps[0][0]} '}{100 - height:.0f}H{steps[-1][1]}")
+        is_drawing = height is not None
+    return "".join(path)
+
+
+def _ticks(start: float, span_s: float) -> list[tuple[int, str]]:
+    """Round times within the span, with their labels."""
+    least_s = span_s / TICKS_MAX
+    step_s = next((step for step in TICK_STEPS_S if step > least_s), 86_400 * ceil(least_s / 86_400))
+    pattern = (
+        "%H:%M:%S"
+        if step_s < 60
+        else "%H:%M"
+        if step_s < 43_200
+        else "%d %b"
+        if step_s >= 86_400
+        else "%a %H:%M"
+    )
+    times = range(ceil(start / step_s) * step_s, floor(start + span_s) + 1, step_s)
+    return [(at, datetime.fromtimestamp(at, UTC).strftime(pattern)) for at in times]
 
 
 def _harm(series: ShareSeries, end: float) -> float:
@@ -142,51 +240,45 @@ def _swing(series: ShareSeries) -> float:
 
 
 def _folded(lanes: Mapping[str, ShareSeries], end: float) -> Mapping[str, ShareSeries]:
-    """Of many clusters, those that failed or changed most keep a lane. The last lane has the highest share of any other."""
+    """Of many clusters, those that failed or changed most keep a lane. The others share the last."""
     if len(lanes) <= LANES_MAX:
         return lanes
     names = sorted(lanes, key=lambda name: (-_harm(lanes[name], end), -_swing(lanes[name])))
     rest = [lanes[name] for name in names[LANES_MAX - 1 :]]
-    highest = tuple(
-        SharePoint(
-            at,
-            _highest([one.traffic for one in points]),
-            _highest([one.failing for one in points if one.failing is not None or one.traffic != 0]),
-        )
-        for at in sorted({one.at for series in rest for one in series})
-        for points in [[point_at(series, at) for series in rest]]
+    return {name: lanes[name] for name in names[: LANES_MAX - 1]} | {f"{len(rest)} more": _joined(rest, 1.0)}
+
+
+def _joined(members: Sequence[ShareSeries], weight: float) -> ShareSeries:
+    """One series for several: the sum of their traffic times `weight`, and the share of that traffic that fails."""
+    changes = sorted(
+        (point.at, index, order) for index, series in enumerate(members) for order, point in enumerate(series)
     )
-    return {name: lanes[name] for name in names[: LANES_MAX - 1]} | {f"max. of {len(rest)} more": highest}
+    # Counting the members by their present shares takes each point once, even for thousands of members.
+    present = Counter[tuple[float | None, float | None]]()
+    joined = []
+    for at, group in groupby(changes, key=lambda change: change[0]):
+        for _, index, order in group:
+            present[members[index][order][1:3]] += 1
+            if order:
+                present[members[index][order - 1][1:3]] -= 1
+        present = +present
+        parts = [
+            SharePoint(at, traffic and traffic * count, failing)
+            for (traffic, failing), count in present.items()
+        ]
+        if all(part.traffic is None for part in parts):
+            joined.append(SharePoint(at))
+            continue
+        total = sum(part.traffic or 0.0 for part in parts)
+        shares = [part._replace(traffic=part.traffic and part.traffic / total) for part in parts]
+        joined.append(SharePoint(at, total * weight, _failed_share(shares) if total else None))
+    return tuple(joined)
 
 
-def _highest(shares: Sequence[float | None]) -> float | None:
-    return max(filter(None, shares), default=None if None in shares or not shares else 0.0)
-
-
-def _share_text(share: float) -> str:
-    return f"{100 * share:.{1 if 0 < share < 0.02 or 0.99 < share < 1 else 0}f} %"
-
-
-def _lane(name: str, points: Sequence[tuple[float, float | None]], scale: float, unknown: str) -> ChartLane:
-    steps = [next(same) for _, same in groupby(points, key=lambda one: one[1])]
-    area, known = [], []
-    for (x, share), until in zip(steps, (*(x for x, _ in steps[1:]), 100.0), strict=True):
-        left = min(round(10 * x), 996)
-        right = max(round(10 * until), left + 4)
-        if share is not None:
-            known.append(f"M{left} 100V0H{right}V100z")
-        if share:
-            area.append(f"M{left} 100V{100 - max(VISIBLE_HEIGHT, 100 * share / scale):.0f}H{right}V100z")
-    shares = [share for _, share in steps if share is not None]
-    latest = unknown if steps[-1][1] is None else _share_text(steps[-1][1])
-    description = (
-        f"at first {_share_text(shares[0])}, lowest {_share_text(min(shares))}, highest {_share_text(max(shares))}"
-        if shares
-        else "never measured"
-    )
-    return ChartLane(
-        name=name, area="".join(area), known="".join(known), latest=latest, description=description
-    )
+def share_text(share: float | None) -> str:
+    if share is None:
+        return "unknown"
+    return f"{100 * share:.{1 if 0 < share < 0.02 or 0.99 < share < 0.9995 else 0}f} %"
 
 
 def _lettered(

@@ -13,6 +13,7 @@ STEPS_S = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600)
 TOP, BOTTOM, UNTIMED = 12, 124, 146
 """Pixels from the top of the chart: the longest duration, zero seconds, and the row for entries without a duration."""
 LATER_PHASES = ("hold", "failback")
+TREND_MONTHS_MIN = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,7 +67,10 @@ def _bars(spans: list[tuple[str, float, float]]) -> list[Bar]:
     return found
 
 
-def trend_of(made: DrillReport) -> Trend:
+def trend_of(made: DrillReport) -> Trend | None:
+    """None until the drills and incidents fall in enough months to show a trend. The report lists them instead."""
+    if len({(past.at.year, past.at.month) for past in made.year}) < TREND_MONTHS_MIN:
+        return None
     timed = [one.worst for one in made.year if one.worst is not None and one.worst.total_s is not None]
     longest = max((max(one.total_s or 0.0, one.promised_s or 0.0) for one in timed), default=0.0)
     step = next((one for one in STEPS_S if 4 * one >= longest), 3600 * (int(longest) // 14400 + 1))

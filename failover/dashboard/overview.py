@@ -1,7 +1,7 @@
 """Selects and sorts the parts of the status document that the live web page shows.
 
 What counts as a problem comes from the status's *conditions*, findings such as "region `us-east-1` is down". A `tone` chooses
-the styling: `lost` for an outage, `wait` for a warning, and "" while nothing is wrong.
+the styling: `lost` for an outage, `wait` for a warning, `move` for a move, `good` for what is seen to work, and "" otherwise.
 """
 
 import re
@@ -9,17 +9,18 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from math import inf
 
-from failover.dashboard.charts import TrafficChart, traffic_chart, worst_first
-from failover.model.text import capitalised, counted, join_abbreviated
+from failover.dashboard.charts import TrafficChart, fleet_chart, is_eventful, traffic_chart, worst_first
+from failover.dashboard.forecasts import writes_text
+from failover.model.text import capitalised, counted
 from failover.model.traffic_history import MARGIN_S, TrafficHistory
 from failover.status import drill_texts as drill_texts
 from failover.status import service_texts as service_texts
 from failover.status.causes import IncidentCause
 from failover.status.condition import Condition, Rank, Severity, Shown
-from failover.status.database_rows import DatabaseRow
+from failover.status.database_rows import DatabaseRow, MemberRow
 from failover.status.database_texts import recovery_point_text as recovery_point_text
 from failover.status.database_texts import role_text as role_text
-from failover.status.document import ApplicationRow, ClusterRow, Details, RunRow, Status
+from failover.status.document import ApplicationRow, ClusterRow, RunRow, Status
 from failover.status.drill_rows import ObjectiveRow
 from failover.status.headline import effect_of, headline_of
 from failover.status.incident_rows import IncidentRow
@@ -36,12 +37,15 @@ from failover.status.times import seconds_of
 FOLD_ABOVE = 30
 CHARTS_MAX = 2
 CLUSTERS_MAX, APPLICATIONS_MAX, DECISIONS_MAX, NOTES_MAX, REGIONS_MAX, RUNS_MAX = 100, 30, 8, 6, 6, 5
-RUN_SHOWN_S = 900.0
+LOSSES_MAX = 8
+RUN_SHOWN_S = 300.0
 """How long a run that has ended keeps its place on the page."""
 _SENTENCE_ENDS = re.compile(r"(?<=\.) (?!(?:A|AAAA|CNAME)\b)")
 """A DNS name ends with a dot too, and its type follows."""
 _CAPITALISED_WORDS = (
     "region",
+    "provider",
+    "database",
     "cluster",
     "drill",
     "all",
@@ -90,14 +94,35 @@ def headline(status: Status, conditions: Sequence[Condition], causes: Sequence[I
     else:
         first, rest = [*_SENTENCE_ENDS.split(sentence, 1), ""][:2]
     incident = leading_incident(status, causes)
+    since = worst.since if worst and word != "OK" else None
+    if lost:
+        tone = "lost"
+    elif word == "OK":
+        word, tone = _kind_of_ok(status, conditions)
+    else:
+        tone = {"WARNING": "wait", "PAUSED": "wait", "RUNNING": "move"}.get(word, "")
     return Headline(
         word=word,
         first=as_sentence(first),
         rest=rest,
-        tone="lost" if lost else "wait" if word in ("WARNING", "PAUSED") else "",
-        since=incident["began_at"] if incident else worst.since if worst and word != "OK" else None,
+        tone=tone,
+        since=incident["began_at"] if incident else since,
         incident=incident is not None,
     )
+
+
+def _kind_of_ok(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:
+    """The word and the tone while no client is known to fail. Green needs every cluster and application to be seen working."""
+    clusters = [cluster for cluster in status["clusters"] if not cluster.get("witness")]
+    running = [application for application in status["applications"] if not application.get("stopped")]
+    if any(cluster["verdict"] in NOT_SERVING for cluster in status["clusters"]):
+        return "DEGRADED", "wait"
+    if any(condition.rank is Rank.MOVED for condition in conditions):
+        return "MOVED", "move"
+    healthy = all(_tone(cluster) == "good" for cluster in clusters)
+    if healthy and all(service_texts.service_of(application) == "serving" for application in running):
+        return "OK", "good"
+    return "UNVERIFIED", ""
 
 
 def as_sentence(text: str) -> str:
@@ -117,10 +142,16 @@ def leading_incident(status: Status, causes: Sequence[IncidentCause]) -> Inciden
 
 
 def charts(status: Status, causes: Sequence[IncidentCause], history: TrafficHistory) -> list[TrafficChart]:
-    """The chart of the application that is worst off, and that of another if a second cause hurts it."""
+    """The chart of the application that is worst off, and that of another if a second cause hurts it.
+
+    While nothing has happened to any application, one chart shows them all.
+    """
     incident = leading_incident(status, causes)
     part = history.between(seconds_of(incident["began_at"]) - MARGIN_S if incident else -inf, inf)
     fails = {one["name"]: service_texts.is_failing(one) for one in status["applications"]}
+    if len(fails) > 1 and not any(fails.values()) and not is_eventful(part):
+        regions = {cluster["name"]: cluster["region"] for cluster in status["clusters"]}
+        return list(filter(None, [fleet_chart(part, regions)]))
     names = sorted((name for name in worst_first(part) if name in fails), key=lambda name: not fails[name])
     hurt = (next((name for name in names if fails[name] and name in one.applications), "") for one in causes)
     shown = sorted(set(filter(None, hurt)), key=names.index)[:CHARTS_MAX] or names[:1]
@@ -135,6 +166,13 @@ def dead_in(application: ApplicationRow) -> list[str]:
 def databases(status: Status) -> list[DatabaseRow]:
     """Returns the database rows, those with findings first."""
     return sorted(status.get("databases", ()), key=lambda one: not one["findings"])
+
+
+def writes_at_stake(database: DatabaseRow, member: MemberRow) -> str:
+    """What promoting this standby database would lose."""
+    if member["cluster"] == database["writer"] or member["deposed"]:
+        return "-"
+    return "unknown" if member["lag_s"] is None else writes_text(member["lag_s"])
 
 
 def promises(status: Status) -> list[ObjectiveRow]:
@@ -156,23 +194,40 @@ def notes(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
 def highlighted_run(status: Status, now: float) -> RunRow | None:
     """The run to highlight: an open run, or else a run that just ended. Pre-scaling and suspensions have the lowest priority."""
     found = [run for run in status["runs"] if run["state"] in UNFINISHED_STATES]
-    found = found or [
-        run
-        for run in status["runs"]
-        if now - seconds_of(run["closed_at"]) < RUN_SHOWN_S and run["run_kind"] != "preparation"
-    ]
+    found = found or [run for run in status["runs"] if _is_news(run, status, now)]
     return max(
         found, key=lambda run: (run["run_kind"] not in BACKGROUND_RUN_KINDS, run["opened_at"]), default=None
     )
 
 
+def _is_news(run: RunRow, status: Status, now: float) -> bool:
+    """Whether a run that has ended still describes the fleet: no trouble began later, and its "done" hides no failing client."""
+    closed = seconds_of(run["closed_at"])
+    if run["run_kind"] == "preparation" or now - closed >= RUN_SHOWN_S:
+        return False
+    onsets = [incident["began_at"] for incident in status.get("incidents", ()) if not incident["ended_at"]]
+    onsets += [cluster["since"] or "" for cluster in status["clusters"] if _tone(cluster) in ("lost", "wait")]
+    if any(seconds_of(onset) > closed for onset in onsets):
+        return False
+    succeeded = run["state"] == "done" and run.get("outcome", "done") == "done"
+    return not (succeeded and any(map(service_texts.is_failing, status["applications"])))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Votes:
+    """The vantages that reach a cluster's endpoint or API server, and those that fail to. The others have no vote."""
+
+    up: list[str]
+    down: list[str]
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterLine:
-    """One cluster's row in the fleet table. `votes`: each vantage's vote on the data plane and on the control plane."""
+    """One cluster's row in the fleet table. `votes`: on its endpoint for clients, and on its API server."""
 
     cluster: ClusterRow
     tone: str
-    votes: list[tuple[str, str]]
+    votes: tuple[Votes, Votes]
     note: str
 
 
@@ -187,24 +242,20 @@ class RegionRow:
 
 def fleet_rows(status: Status) -> tuple[list[ClusterLine], list[RegionRow]]:
     """Clusters with trouble come first. In a large fleet the healthy ones fold into a line for each region."""
-    ordered = sorted(status["clusters"], key=lambda one: (one["verdict"] not in NOT_SERVING, not _tone(one)))
+    ordered = sorted(status["clusters"], key=lambda one: {"lost": 0, "wait": 1}.get(_tone(one), 2))
     large = len(ordered) > FOLD_ABOVE
     single = [one for one in ordered if not large or one["verdict"] != "HEALTHY" or _note(one)]
     names, folded = {one["name"] for one in single}, dict[str, list[ClusterRow]]()
     for one in status["clusters"]:
         if one["name"] not in names:
             folded.setdefault(one["region"], []).append(one)
-    vantages = [one["name"] for one in status["vantages"]]
     troubled = {one["region"] for one in single}
     return (
         [
             ClusterLine(
-                cluster=one,
-                tone=_tone(one),
-                votes=_votes(one, vantages) if at < CLUSTERS_MAX else [],
-                note=_note(one),
+                cluster=one, tone=_tone(one), votes=(_votes(one, "D"), _votes(one, "C")), note=_note(one)
             )
-            for at, one in enumerate(single)
+            for one in single
         ],
         [_region_row(name, found, more=name in troubled) for name, found in folded.items()],
     )
@@ -235,7 +286,9 @@ def uncounted(status: Status) -> set[str]:
 def _tone(cluster: ClusterRow) -> str:
     if cluster["verdict"] in NOT_SERVING:
         return "lost"
-    return "wait" if verdict_shown(cluster) not in ("HEALTHY", "SERVING") and reachable(cluster) else ""
+    if not reachable(cluster):
+        return ""
+    return "good" if verdict_shown(cluster) in ("HEALTHY", "SERVING") else "wait"
 
 
 def _note(cluster: ClusterRow) -> str:
@@ -251,11 +304,12 @@ def _note(cluster: ClusterRow) -> str:
     return ", ".join(filter(None, found))
 
 
-def _votes(cluster: ClusterRow, vantages: Sequence[str]) -> list[tuple[str, str]]:
-    said = {
-        (one["signal"], vote["vantage"]): vote["vote"] for one in cluster["signals"] for vote in one["votes"]
-    }
-    return [(said.get(("D", name), "unknown"), said.get(("C", name), "unknown")) for name in vantages]
+def _votes(cluster: ClusterRow, signal: str) -> Votes:
+    votes = [vote for row in cluster["signals"] if row["signal"] == signal for vote in row["votes"]]
+    return Votes(
+        up=[vote["vantage"] for vote in votes if vote["vote"] == "up"],
+        down=[vote["vantage"] for vote in votes if vote["vote"] == "down"],
+    )
 
 
 def applications(status: Status) -> list[ApplicationRow]:
@@ -264,52 +318,3 @@ def applications(status: Status) -> list[ApplicationRow]:
         status["applications"],
         key=lambda one: (not dead_in(one), not service_texts.is_failing(one), one["ready"] >= one["wanted"]),
     )
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RegionLossForecast:
-    """The predicted result of losing one region. `icon`: `down`, `ask` or `up`."""
-
-    region: str
-    icon: str
-    sentence: str
-    aside: str = ""
-
-
-def prospects(status: Status) -> list[RegionLossForecast]:
-    """The predicted result of losing each region, worst first."""
-    found = map(_loss_forecast, (status.get("outlook") or {}).get("regions", ()))
-    return sorted(found, key=lambda one: ("down", "ask", "up").index(one.icon))
-
-
-def _loss_forecast(row: Details) -> RegionLossForecast:
-    region, missing = row["domains"][0].removeprefix("region/"), row["unplaced"] + row["waiting"]
-    name = next(iter(row.get("names", ())), "")
-    if row["survives"] is None:
-        doubt = f"no recent inventory of {join_abbreviated(row['unseen'], 2)}" if row["unseen"] else name
-        return RegionLossForecast(region=region, icon="ask", sentence=f"unknown: {doubt}")
-    if not missing and (waits := [one for one in row.get("databases", ()) if not one["automatic"]]):
-        return RegionLossForecast(
-            region=region, icon="ask" if waits[0]["copy"] else "down", sentence=waits[0]["sentence"]
-        )
-    if not row["survives"]:
-        sentence = (
-            f"{counted(missing, 'replica')} would be missing"
-            if missing
-            else "this region's clients could not be served elsewhere"
-        )
-        aside = f"not enough {row['tightest']}" if row["unplaced"] and row["tightest"] else name
-        return RegionLossForecast(region=region, icon="down", sentence=sentence, aside=aside)
-    fits = (
-        f"would fit if other applications were scaled down by {counted(row['shed'], 'replica')}"
-        if row["shed"]
-        else "everything would fit"
-    )
-    if not row["witnessed"]:
-        return RegionLossForecast(
-            region=region, icon="ask", sentence=f"{fits}, but too few vantages could detect the outage"
-        )
-    if doubts := [*row.get("uncertain", ()), *row.get("unproven", ())]:
-        return RegionLossForecast(region=region, icon="ask", sentence=fits, aside=doubts[0])
-    aside = f"{row['headroom_percent']:.0f} % {row['tightest']} left" if row["tightest"] else ""
-    return RegionLossForecast(region=region, icon="up", sentence=fits, aside=aside)

@@ -14,10 +14,13 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
-from failover.dashboard import incident_wording, overview
+from failover.dashboard import fleet_wording, incident_wording, overview
 from failover.dashboard.cause_list import cause_cards
 from failover.dashboard.charts import traffic_chart, worst_first
 from failover.dashboard.drill_view import UNTIMED, bars_of, trend_of
+from failover.dashboard.fleet_map import fleet_map
+from failover.dashboard.fleet_report import FleetReport
+from failover.dashboard.forecasts import ANSWERS, loss_cards
 from failover.dashboard.incident_report import IncidentReport
 from failover.dashboard.run_view import RunView
 from failover.execution.drills import wording
@@ -39,6 +42,7 @@ CLOCK = '<span id="clock"></span>'
 _SENTENCE_ENDS = re.compile(r"(?<=[.;]) (?=(?:[^`]*`[^`]*`)*[^`]*$)")
 _COMMAND = re.compile(r"`(?:failover|kubectl) (?!status`)")
 _ASIDE = re.compile(r"( \(`(?:failover|kubectl) [^()]*\))")
+_UNBROKEN = re.compile(r"(?<!\S)(--?\w\S*(?: [^-\s]\S*)?|\S*[-/]\S*)")
 PROSE_MAX = 2000
 CHART_TAIL_S = 180.0
 
@@ -58,15 +62,19 @@ def _sanitise(value: Any) -> Any:
     return one_line(value) if type(value) is str else value
 
 
+def _code(text: str) -> Markup:
+    """Renders a command so that no line ends at a hyphen or slash, or between an option and its value, unless it must."""
+    pieces = _UNBROKEN.split(one_line(text))
+    marked = (Markup("<span>{}</span>").format(piece) if at % 2 else piece for at, piece in enumerate(pieces))
+    return Markup("<code>{}</code>").format(Markup().join(marked))
+
+
 def _prose(text: str, stale: bool = False) -> Markup:
     """Renders text with `code` spans as HTML. Parts that suggest a command ("offers") are omitted on a stale page."""
     found = []
     for sentence in _SENTENCE_ENDS.split(one_line(text, PROSE_MAX)):
         for part in (*_ASIDE.split(sentence), " "):
-            pieces = (
-                Markup("<code>{}</code>").format(one) if at % 2 else one
-                for at, one in enumerate(part.split("`"))
-            )
+            pieces = (_code(piece) if at % 2 else piece for at, piece in enumerate(part.split("`")))
             if not _COMMAND.search(part):
                 found.append(Markup().join(pieces))
             elif not stale:
@@ -92,6 +100,7 @@ def _templates() -> Environment:
     )
     made.filters |= {
         "prose": _prose,
+        "code": _code,
         "time": _time_of_day,
         "ago": ago,
         "counted": counted,
@@ -100,6 +109,7 @@ def _templates() -> Environment:
         "run_kind_text": run_kind_text,
     }
     made.filters["capitalised"] = capitalised
+    made.globals["answers"] = ANSWERS
     made.globals |= {"overview": overview, "offline": None, "stale": False, "live": False, "status": None}
     made.globals |= {"wording": wording, "promises": (), "unexplained_overrides": unexplained_overrides}
     return made
@@ -133,9 +143,20 @@ def overview_page(
     conditions = conditions_of(status, now)
     causes = causes_of(status, conditions)
     cards, tasks = cause_cards(status, conditions, causes, now, user)
-    charts = overview.charts(status, causes, history) if history else []
-    values = {"conditions": conditions, "causes": causes, "cards": cards, "tasks": tasks, "charts": charts}
-    return _render_live("overview.html", status, now, trouble, run=run, **values)
+    return _render_live(
+        "overview.html",
+        status,
+        now,
+        trouble,
+        run=run,
+        conditions=conditions,
+        causes=causes,
+        cards=cards,
+        tasks=tasks,
+        charts=overview.charts(status, causes, history) if history else [],
+        picture=fleet_map(status, history or TrafficHistory()),
+        losses=loss_cards(status),
+    )
 
 
 def traffic_page(name: str, history: TrafficHistory, status: Status, now: float) -> HtmlPage:
@@ -178,6 +199,10 @@ def drill_page(made: DrillReport) -> str:
     return _render_offline(
         "drill.html", made=made, pictures=bars_of(made), trend=trend_of(made), untimed=UNTIMED
     )
+
+
+def fleet_page(report: FleetReport) -> str:
+    return _render_offline("fleet.html", report=report, words=fleet_wording)
 
 
 def trouble_page(trouble: str, *, depth: int = 0) -> HtmlPage:

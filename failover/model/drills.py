@@ -142,6 +142,15 @@ class UnprovenApplication:
 
 
 @value_type
+class UntestedApplication:
+    """An application that runs in the drilled domain, but that the drill did not move."""
+
+    application: ApplicationName
+    rto_s: float | None = None
+    reason: str
+
+
+@value_type
 class DrilledStandby:
     """One application in one standby cluster. `faults` fail the drill. `gaps` say what the drill cannot show. `ran`: the started
     workloads were ready, and the application's check did not fail.
@@ -197,6 +206,7 @@ class DrillMeasured:
     kept: KeptRequests | None = later(None)
     standbys: tuple[DrilledStandby, ...] = later(())
     """The only result of a drill with `how: standby`, which moves no clients."""
+    not_tested: tuple[UntestedApplication, ...] = later(())
 
 
 @value_type

@@ -21,6 +21,8 @@ class PlayedDrill(TypedDict):
     began_at: str
     ended_at: str | None
     outcome: str | None
+    result: NotRequired[str]
+    """The outcome for people, such as `passed for 1 of 2 applications`."""
     sentence: str
     to_sync: NotRequired[list[str]]
     """The applications that need `failover sync` to undo the drain of a drill that could not fail back and no longer awaits

@@ -10,8 +10,9 @@ def next_text(drill: DrillRow) -> str:
 
 
 def last_text(drill: DrillRow, now: float) -> str:
-    last = drill["last"]
-    return f"{last['outcome']} {ago(last['ended_at'], now)} ago: {last['sentence']}" if last else "-"
+    if (last := drill["last"]) is None:
+        return "-"
+    return f"{last.get('result', last['outcome'])} {ago(last['ended_at'], now)} ago: {last['sentence']}"
 
 
 def success_text(drill: DrillRow, now: float) -> str:

@@ -14,8 +14,9 @@ from failover.lab.virtual import run_virtual
 from failover.model.checks import Answer
 from failover.model.codec import to_plain
 from failover.model.drills import DRILLS, DrillMethod, DrillOutcome
-from failover.model.policy import Policy
+from failover.model.policy import Mode, Policy
 from tests.controller.test_drills import drilled, end, held_away, is_home, records, say
+from tests.dashboard.scenes import with_ledger
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH, WEST, DatabaseFleet, play
 
 
@@ -92,7 +93,7 @@ def test_an_unverified_application_moves_and_is_not_proven(
         assert (listed["application"], made.promises, made.requests) == ("shop", (), None)
         assert reason in listed["reason"]
         moved, unproven = made.verdict.split("; ", 1)
-        assert moved == "Passed: region/north was drained and brought back"
+        assert moved == "Passed for 0 of 1 application: region/north was drained and brought back"
         assert unproven.endswith(f"shop is not proven: {listed['reason']}.")
         show_drill(made, render.Format.TABLE)
         text, page = " ".join(capsys.readouterr().out.split()), drill_page(made)
@@ -124,3 +125,24 @@ def test_a_serving_application_that_vantages_cannot_resolve_still_refuses_it() -
         assert [one["code"] for one in (await say(fleet, "drill-plan"))["refusals"]] == ["unmeasured"]
 
     play(story, drilled())
+
+
+@pytest.mark.parametrize(
+    ("settings", "drill", "reason"),
+    [
+        ({"mode": Mode.OBSERVE}, {}, "observe"),
+        ({}, {"how": DrillMethod.APPLICATION, "applications": ("ledger",)}, "do not list it"),
+    ],
+)
+def test_an_application_that_is_left_out_is_not_tested(
+    settings: dict[str, Any], drill: dict[str, Any], reason: str
+) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        await held_away(fleet)
+        await end(fleet)
+        made = await report(fleet)
+        assert made.result == "passed for 1 of 2 applications"
+        (untested,) = (row for row in made.promises if not row.tested)
+        assert (untested.subject, reason in untested.note) == ("shop", True)
+
+    play(story, with_ledger(drilled(shop=settings, **drill)))

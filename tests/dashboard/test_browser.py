@@ -14,12 +14,13 @@ from failover.cli import exit_codes as exits
 from failover.dashboard.pages import STATIC
 from failover.lab.faults import switch
 from tests.dashboard.fleets import page_of, two_faults
+from tests.dashboard.scenes import STORIES, pages_of
 from tests.servers.browser import axe_script, find_chromium
 from tests.support.shop import Shop
 
 PICTURES = Path(__file__).parents[2] / "build" / "page"
 WALL, PHONE = {"width": 1400, "height": 900}, {"width": 390, "height": 844}
-BROKEN_WORDS = """() => [...document.querySelectorAll("h1, h2, h3, th, th *, .verdict, .lanes .name")]
+BROKEN_WORDS = """() => [...document.querySelectorAll("h1, h2, h3, th, th *, .verdict")]
   .flatMap((one) => [...one.childNodes]).filter((node) => node.nodeType === Node.TEXT_NODE)
   .flatMap((node) => [...node.data.matchAll(/\\w+/g)].filter((word) => {
     const range = new Range();
@@ -27,6 +28,13 @@ BROKEN_WORDS = """() => [...document.querySelectorAll("h1, h2, h3, th, th *, .ve
     range.setEnd(node, word.index + word[0].length);
     return range.getClientRects().length > 1;
   }).map(String))"""
+SQUEEZED_TEXTS = """() => [...document.querySelectorAll("p, li > *, td, dd")].filter((one) => {
+  const box = one.getBoundingClientRect();
+  return one.innerText?.length > 30 && box.width > 0 && box.width < 90;
+}).map((one) => one.innerText)"""
+BROKEN_OPTIONS = """() => [...document.querySelectorAll("code span")]
+  .filter((one) => one.innerText.startsWith("--") && one.innerText.length < 28 && one.offsetHeight > 30)
+  .map((one) => one.innerText)"""
 expect.set_options(timeout=90_000)
 
 
@@ -72,6 +80,25 @@ def test_two_faults_are_legible(browser: Browser, tmp_path: Path, large: bool) -
     check_every_look(page, "large" if large else "two-faults")
 
 
+@pytest.mark.parametrize("name", [*STORIES, "crowded"])
+def test_no_text_breaks_the_layout(browser: Browser, tmp_path: Path, name: str) -> None:
+    """The live page and the reports in each kind of incident, and with 50 applications in 8 regions under long names."""
+    shutil.copytree(STATIC, tmp_path / "static", ignore=shutil.ignore_patterns("live.js"))
+    with ThreadPoolExecutor() as pool:
+        documents = pool.submit(pages_of, name).result()
+    page = browser.new_page()
+    for kind, html in documents.items():
+        (file := tmp_path / f"{kind}.html").write_text(html)
+        page.goto(file.as_uri())
+        for width in (400, 1400):
+            page.set_viewport_size({"width": width, "height": 900})
+            page.screenshot(path=PICTURES / f"{name}-{kind}-{width}.png", full_page=True, caret="initial")
+            assert page.evaluate("document.documentElement.scrollWidth") <= width, (kind, width)
+            assert page.evaluate(SQUEEZED_TEXTS) == [], (kind, width)
+            assert page.evaluate(BROKEN_OPTIONS) == [], (kind, width)
+        assert "`" not in page.inner_text("body"), kind
+
+
 def test_a_region_dies_and_recovers(browser: Browser, tmp_path: Path) -> None:
     applications = [["shop", 3, 10], ["ledger", 1, 10, "approve"]]
     shop = Shop(tmp_path / "lab", preset="five-clusters", applications=applications, dashboard=True)
@@ -87,7 +114,7 @@ def test_a_region_dies_and_recovers(browser: Browser, tmp_path: Path) -> None:
         expect(page.locator("#banner")).to_contain_text("no controller has run")
         shop.open()
         expect(page.locator("h1")).to_contain_text("All 5 clusters are healthy")
-        expect(page.locator("#outlook")).to_contain_text("north: everything would fit")
+        expect(page.locator("#outlook")).to_contain_text("north: needs a person")
         check_every_look(page, "calm")
 
         page.locator("#bar a").focus()
@@ -104,10 +131,10 @@ def test_a_region_dies_and_recovers(browser: Browser, tmp_path: Path) -> None:
         ]
         page.evaluate("getSelection().empty(); document.activeElement.blur()")
         check_every_look(page, "incident")
-        for box in (page.locator(one).bounding_box() for one in ("#decision", "#traffic", "#run")):
+        for box in (page.locator(one).bounding_box() for one in ("#decision", "#map", "#traffic")):
             assert box["y"] + box["height"] <= WALL["height"]
         page.set_viewport_size(PHONE)
-        assert approve.bounding_box()["y"] < page.locator("#traffic").bounding_box()["y"] < PHONE["height"]
+        assert approve.bounding_box()["y"] < page.locator("#map").bounding_box()["y"] < PHONE["height"]
         approve.locator("button").click()
         command = page.evaluate("navigator.clipboard.readText()")
         assert (errors, {one.startswith(url) for one in asked}) == ([], {True})

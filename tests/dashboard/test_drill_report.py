@@ -6,11 +6,15 @@ import pytest
 from playwright.sync_api import Browser
 
 from failover.cli import render
+from failover.cli.actions.drills import find_report, list_drills
 from failover.cli.views.drills import show_drill
 from failover.cli.views.journal_text import JournalFormatter
 from failover.dashboard.pages import drill_page
+from failover.execution.drills import wording
 from failover.execution.drills.report import drill_report
 from failover.model.codec import to_plain
+from tests.dashboard.fleets import page_of
+from tests.dashboard.scenes import scene
 from tests.dashboard.test_browser import PICTURES, browser, check_every_look
 from tests.support.drill_journals import a_year
 
@@ -68,6 +72,24 @@ def test_page_and_text_say_the_same_each_time(month: int, capsys: pytest.Capture
     ):
         assert fact in text
         assert fact in page.replace("&#39;", "'")
+
+
+def test_the_chart_of_the_year_needs_three_months() -> None:
+    first, second, third = (drill_page(drill_report(YEAR, f"monthly-{month}")) for month in (1, 2, 3))
+    assert ['class="plot"' in page for page in (first, second, third)] == [False, False, True]
+    assert ("Twelve months" in first, "<dt>2026-01-14</dt>" in second) == (False, True)
+
+
+def test_an_application_that_stayed_is_counted_everywhere(capsys: pytest.CaptureFixture[str]) -> None:
+    recorded = scene("drilled")
+    made = find_report(recorded, "last")
+    assert (made.outcome, made.verdict.partition(":")[0]) == ("passed", "Passed for 1 of 2 applications")
+    rows = [(row.subject, row.promised_s, wording.result(row)) for row in made.promises]
+    assert rows == [("ledger", 120, "met"), ("shop", 60, "not tested")]
+    list_drills(recorded, 20, render.Format.TABLE)
+    for text in (capsys.readouterr().out, drill_page(made), page_of(recorded.status, recorded.history)):
+        assert "assed for 1 of 2 applications" in text
+        assert "not tested: shop" in text
 
 
 def test_each_entry_has_a_sentence() -> None:

@@ -126,7 +126,7 @@ def test_a_failing_application_comes_first_with_its_clusters_and_its_reason_as_t
     html = StoreSource(tmp_path).overview().html
     first, second = (one.partition("</td>")[0] for one in html.split('<td class="service">')[1:])
     assert "</svg> failing</div>" in first
-    assert "north-1 failing; west-1 empty; 1 serving" in first
+    assert html.index('id="map-shop"') < html.index('title="north-1 failing"') < html.index('id="map-blog"')
     assert "its certificate is for &lt;img src=x&gt;" in first
     assert "</svg> unverified</div>" in second
     assert "HTTP 401" in second

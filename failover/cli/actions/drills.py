@@ -7,7 +7,7 @@ from failover.cli.exit_codes import Stop
 from failover.cli.suggestions import no_such
 from failover.cli.views.drills import write_drills
 from failover.execution.drills.fold import fold_drills
-from failover.execution.drills.report import DrillReport, drill_report, drill_summary, outcome_of
+from failover.execution.drills.report import DrillReport, drill_report, drill_summary, outcome_of, result_of
 from failover.model.codec import to_plain
 from failover.model.drills import DrillBegan
 
@@ -23,6 +23,7 @@ def list_drills(place: Place, limit: int, output: render.Format) -> None:
             "began_at": to_plain(one.began_at),
             "ended_at": to_plain(one.ended_at),
             "outcome": outcome_of(one),
+            "result": result_of(one),
             "sentence": drill_summary(one),
         }
         for one in fold_drills(drill_entries(place)).drills[-limit:]

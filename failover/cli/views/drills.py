@@ -60,7 +60,7 @@ def write_drills(rows: list[dict[str, Any]], output: render.Format) -> None:
                 one["domain"],
                 one["how"],
                 one["actor"],
-                Coloured(one["outcome"], COLOURS.get(one["outcome"], Colour.YELLOW)),
+                Coloured(one["result"], COLOURS.get(one["result"], Colour.YELLOW)),
                 one["sentence"],
             ]
             for one in rows
@@ -74,7 +74,7 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
     """Print a drill's report: its outcome, objectives (`promises`), failed requests, phases, and the last year's drills."""
     if render.data(to_plain(made), output):
         return
-    render.paragraph(Coloured(made.verdict, COLOURS.get(made.outcome, Colour.YELLOW)))
+    render.paragraph(Coloured(made.verdict, COLOURS.get(made.result, Colour.YELLOW)))
     about = f"drill {made.id} of fleet {made.fleet}: {made.domain}, how: {made.how}, {wording.period(made)}"
     render.paragraph(about, indent="  ")
     if made.promises:

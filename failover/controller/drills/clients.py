@@ -12,7 +12,7 @@ from failover.controller.state.context import Context
 from failover.execution.drills.measuring import MoveTimes, recovery_of
 from failover.model.database_steps import DatabaseStep
 from failover.model.drills import DrillBegan, Recovery
-from failover.model.ids import ApplicationName
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import Run
 from failover.model.name_samples import NameSample
 from failover.model.policy import Application, Policy
@@ -32,6 +32,20 @@ def mono_of(context: Context, at: datetime) -> float:
 
 def applications_among(policy: Policy, names: Collection[str]) -> list[Application]:
     return [one for one in policy.applications if one.name in names]
+
+
+def applications_with_replicas(context: Context, clusters: Collection[ClusterName]) -> set[ApplicationName]:
+    """The applications that have replicas in these clusters, or may have some in a cluster that was never read."""
+    names = set[ApplicationName]()
+    for application in context.policy.applications:
+        for cluster in set(clusters).intersection(application.clusters):
+            inventory = context.observed.inventories.get(cluster)
+            if inventory is None or any(
+                (state := inventory.workload(workload.ref)) and state.wanted
+                for workload in application.workloads
+            ):
+                names.add(application.name)
+    return names
 
 
 def affected_by(began: DrillBegan, policy: Policy) -> list[ApplicationName]:

@@ -13,6 +13,7 @@ from typing import assert_never
 from failover.controller.drills.clients import (
     Switchovers,
     affected_by,
+    applications_with_replicas,
     mono_of,
     recoveries_of,
     sample_max_age_s,
@@ -38,6 +39,7 @@ from failover.execution.drills.next_action import (
     StartDrillFailback,
     next_drill_action,
 )
+from failover.execution.drills.selection import untested_applications
 from failover.health.detection_model import predicted_detection_s
 from failover.health.suspension_model import reaction_s
 from failover.model import api
@@ -124,8 +126,15 @@ class Conductor:
                 )
             case MeasureDrill():
                 recoveries = tuple(self._recoveries(record, runs[0]))
-                kept = failures_so_far(context, record, runs)
-                measured = DrillMeasured(id=record.id, recoveries=recoveries, requests=requests, kept=kept)
+                drain = runs[0].plan
+                still_there = applications_with_replicas(context, drain.sources)
+                measured = DrillMeasured(
+                    id=record.id,
+                    recoveries=recoveries,
+                    requests=requests,
+                    kept=failures_so_far(context, record, runs),
+                    not_tested=tuple(untested_applications(record.began, drain, context.policy, still_there)),
+                )
                 await context.append([(DRILLS, measured)])
             case StartDrillFailback():
                 await self._fail_back(record, self._remaining_changes(runs[0]) if sight.left else [])

@@ -13,7 +13,7 @@ from failover.controller.state.context import Context
 from failover.controller.status.rto_estimates import estimate_rtos
 from failover.execution.drills.ending import missed_objectives
 from failover.execution.drills.fold import DrillHistory, DrillRecord
-from failover.execution.drills.report import drill_summary
+from failover.execution.drills.report import drill_summary, result_of
 from failover.execution.drills.selection import next_domain
 from failover.model.codec import to_plain
 from failover.model.drills import Drill, DrillOutcome, IncidentMeasured, Lag, Recovery
@@ -81,6 +81,7 @@ def _record_row(record: DrillRecord, doing: str = "") -> rows.PlayedDrill:
         "began_at": to_plain(record.began_at),
         "ended_at": to_plain(record.ended_at),
         "outcome": record.ended.outcome.value if record.ended else None,
+        "result": result_of(record),
         "sentence": drill_summary(record) if record.ended else doing,
     }
 

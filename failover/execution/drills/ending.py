@@ -38,6 +38,9 @@ def final_entry(
         outcome, sentence = DrillOutcome.FAILED, before + stranded
     if kept is not None and (kept.failed or outcome is DrillOutcome.PASSED):
         sentence += f"; {summarize_kept(kept)}"
+    if record.not_tested:
+        names = (untested.application for untested in record.not_tested)
+        sentence += f"; not tested: {join_abbreviated(names, LISTED_MAX)}"
     sentence += not_proven_clause(record.began)
     return DrillEnded(
         id=record.id,
@@ -82,7 +85,7 @@ def _outcome_and_summary(
             f"and back, and no replicas were stopped in {began.domain}"
         )
     else:
-        what = f"{began.domain} was {'drained' if began.stays else 'emptied'} and brought back"
+        what = f"{began.domain} was {'drained' if began.stays or record.not_tested else 'emptied'} and brought back"
     proven = [one.application for one in record.measured.recoveries]
     if began.not_proven and not requests.failed and not (proven and requests.asked):
         return DrillOutcome.PASSED, what

@@ -11,6 +11,7 @@ from failover.model.drills import (
     DrillOutcome,
     DrillTurned,
     IncidentMeasured,
+    UntestedApplication,
 )
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.journal import JournalEntry
@@ -49,6 +50,10 @@ class DrillRecord:
     @property
     def has_result(self) -> bool:
         return self.measured is not None or self.turned is not None
+
+    @property
+    def not_tested(self) -> tuple[UntestedApplication, ...]:
+        return self.measured.not_tested if self.measured else ()
 
     @property
     def outcome(self) -> DrillOutcome | None:

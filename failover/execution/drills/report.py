@@ -1,6 +1,6 @@
 """Collects the data for a drill's report. Journal entries after the drill's last are ignored, so the report is reproducible."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from enum import StrEnum
 
@@ -23,7 +23,7 @@ from failover.model.drills import (
 )
 from failover.model.journal import JournalEntry
 from failover.model.kept_connections import KeptRequests
-from failover.model.text import capitalised, join_abbreviated
+from failover.model.text import capitalised, counted, join_abbreviated
 from failover.model.values import replace, value_type
 
 UNDER_WAY, INCIDENT = "under way", "incident"
@@ -52,7 +52,7 @@ class ObjectiveResult:
 
     `total_s`, the value that is compared, is `measured_s` (None if unknown) plus the predicted detection time `predicted_s`.
     `at_most` marks an upper bound. `kept` says whether the objective was met, and is None without an objective or measurement.
-    `last` is the previous drill's result.
+    `last` is the previous drill's result. `tested` is false if a drill left the application out, and `note` then says why.
     """
 
     subject: str
@@ -65,6 +65,7 @@ class ObjectiveResult:
     at_most: bool = False
     note: str = ""
     last: "ObjectiveResult | None" = None
+    tested: bool = True
 
 
 @value_type
@@ -86,6 +87,7 @@ class DrillReport:
     """Everything that the report of one drill shows.
 
     * `outcome` is `under way` until the drill has ended. `home` says that it has failed back.
+    * `result` is the outcome for people: `passed for 1 of 2 applications` if some were not tested or not proven.
     * `promises` are the `rto` and `rpo` objectives with their results.
     * `requests` is None if none were counted. `stop_at` is the percentage that may fail.
     * `kept_connections` counts requests on keep-alive connections. It is None if the drill moved no clients, or is under way
@@ -101,6 +103,7 @@ class DrillReport:
     domain: str
     how: DrillMethod
     outcome: str
+    result: str
     verdict: str
     home: bool
     began_at: datetime
@@ -135,9 +138,9 @@ def drill_report(entries: Sequence[JournalEntry], drill: str) -> DrillReport:
     record = next(one for one in history.drills if one.id == drill)
     began, ended = record.began, record.ended
     earlier = [one for one in history.drills if one.first_entry < record.first_entry and one.ended]
-    last = {(one.subject, one.objective): one for past in earlier for one in _drill_objectives(past)}
+    last = {(one.subject, one.objective): one for past in earlier for one in drill_objectives(past)}
     objectives = tuple(
-        replace(one, last=last.get((one.subject, one.objective))) for one in _drill_objectives(record)
+        replace(one, last=last.get((one.subject, one.objective))) for one in drill_objectives(record)
     )
     year, month = divmod(record.began_at.year * 12 + record.began_at.month - 12, 12)
     year_from = datetime(year, month + 1, 1, tzinfo=UTC)
@@ -149,11 +152,12 @@ def drill_report(entries: Sequence[JournalEntry], drill: str) -> DrillReport:
         domain=began.domain,
         how=began.drill.how,
         outcome=outcome_of(record),
-        verdict=f"{capitalised(outcome_of(record))}: {drill_summary(record).rstrip('.')}.",
+        result=result_of(record),
+        verdict=f"{capitalised(result_of(record))}: {drill_summary(record).rstrip('.')}.",
         home=ended is not None and ended.home,
         began_at=record.began_at,
         ended_at=record.ended_at,
-        promises=objectives,
+        promises=(*objectives, *_untested_objectives(record, last)),
         not_proven=tuple(unproven_standbys(record.measured.standbys))
         if record.measured and began.standbys
         else began.not_proven,
@@ -195,6 +199,22 @@ def _history_until(entries: Sequence[JournalEntry], drill: str) -> DrillHistory:
 
 def outcome_of(record: DrillRecord) -> str:
     return str(record.outcome or UNDER_WAY)
+
+
+def result_of(record: DrillRecord) -> str:
+    """The outcome, with a count if the drill passed without showing that every application in its domain recovers."""
+    if record.outcome is not DrillOutcome.PASSED or record.measured is None:
+        return outcome_of(record)
+    began, measured = record.began, record.measured
+    unproven = unproven_standbys(measured.standbys) if began.standbys else began.not_proven
+    without_proof = {entry.application for entry in unproven}
+    without_proof.update(entry.application for entry in measured.not_tested)
+    if not without_proof:
+        return outcome_of(record)
+    proven = {recovery.application for recovery in measured.recoveries}
+    proven.update(standby.application for standby in measured.standbys)
+    proven -= without_proof
+    return f"passed for {len(proven)} of {counted(len(proven) + len(without_proof), 'application')}"
 
 
 def drill_summary(record: DrillRecord) -> str:
@@ -241,11 +261,28 @@ def objective_results(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> tu
     return (*times, *behind)
 
 
-def _drill_objectives(record: DrillRecord) -> tuple[ObjectiveResult, ...]:
+def drill_objectives(record: DrillRecord) -> tuple[ObjectiveResult, ...]:
     """A drill's objectives and results. Empty if the drill was never measured, because its database switchover may not have
     happened.
     """
     return objective_results(record.measured.recoveries, record.began.lags) if record.measured else ()
+
+
+def _untested_objectives(
+    record: DrillRecord, last: Mapping[tuple[str, str], ObjectiveResult]
+) -> Iterator[ObjectiveResult]:
+    for untested in record.not_tested:
+        yield ObjectiveResult(
+            subject=untested.application,
+            objective="rto",
+            promised_s=untested.rto_s,
+            measured_s=None,
+            total_s=None,
+            kept=None,
+            note=untested.reason,
+            last=last.get((untested.application, "rto")),
+            tested=False,
+        )
 
 
 def _requests(record: DrillRecord) -> Requests | None:
@@ -277,7 +314,7 @@ def _past_events(history: DrillHistory) -> Iterator[PastDrillOrIncident]:
             if not one.began.drill.how.moves_clients and one.outcome == "passed"
             else outcome_of(one),
             sentence=drill_summary(one),
-            worst=_worst_recovery(_drill_objectives(one)),
+            worst=_worst_recovery(drill_objectives(one)),
         )
     for real in history.incidents:
         objectives = objective_results(real.recoveries, real.lags)

@@ -1,13 +1,14 @@
 """Chooses the failure domain that a drill exercises next, and the applications and databases that take part."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime
 
 from failover.execution.drills.fold import DrillHistory
 from failover.model.databases import part_name
-from failover.model.drills import Drill, DrillBegan
+from failover.model.drills import Drill, DrillBegan, UntestedApplication
 from failover.model.ids import ApplicationName, DatabaseName, Domain
-from failover.model.policy import Policy
+from failover.model.plan import Plan
+from failover.model.policy import Mode, Policy
 from failover.model.replication import DatabaseState
 from failover.model.text import join_abbreviated
 
@@ -54,3 +55,24 @@ def drill_participants(
                 )
     moves = [one.name for one in asked if one.name not in held and inside.intersection(one.clusters)]
     return (*moves, *map(part_name, drill.databases)), tuple(stays)
+
+
+def untested_applications(
+    began: DrillBegan, drain: Plan, policy: Policy, still_there: Collection[str]
+) -> Iterator[UntestedApplication]:
+    """The applications that the drain left alone, of those that are `still_there`: they have replicas in the drilled domain."""
+    moved = {step.application for step in drain.steps}.intersection(began.moves)
+    for application in policy.applications:
+        if application.name in moved or application.name not in still_there:
+            continue
+        if began.drill.applications and application.name not in began.drill.applications:
+            reason = "the drill's `applications` do not list it"
+        elif application.mode is Mode.OBSERVE:
+            reason = "drills skip applications in mode `observe`"
+        elif application.beside and application.name not in began.moves:
+            reason = (
+                f"it stayed beside database {application.beside}, which the drill's `databases` do not list"
+            )
+        else:
+            reason = "the drill changed neither its replicas nor its DNS records"
+        yield UntestedApplication(application=application.name, rto_s=application.rto_s, reason=reason)

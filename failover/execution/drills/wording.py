@@ -49,9 +49,9 @@ def promised(one: ObjectiveResult) -> str:
 
 
 def total(one: ObjectiveResult | None) -> str:
-    return (
-        "-" if one is None else "at most " * (one.at_most and one.total_s is not None) + duration(one.total_s)
-    )
+    if one is None or not one.tested:
+        return "-"
+    return "at most " * (one.at_most and one.total_s is not None) + duration(one.total_s)
 
 
 def parts(one: ObjectiveResult) -> str:
@@ -63,6 +63,8 @@ def parts(one: ObjectiveResult) -> str:
 
 def result(one: ObjectiveResult) -> str:
     """Says in one word whether the objective was met. An upper bound above the limit is "inconclusive"."""
+    if not one.tested:
+        return "not tested"
     if one.promised_s is None:
         return "-"
     return (
