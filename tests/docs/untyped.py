@@ -18,6 +18,10 @@ RUN_ELSEWHERE = {
         "failover drill list",
         "failover drill report last",
     ),
+    "It needs a lab with a drill. tests/cli/test_drills.py types it.": (
+        "failover report --fleet",
+        "failover report --fleet --since 2026-07-01 --until 2026-10-01 -o html > q3.html",
+    ),
     "It needs notifiers. tests/notifiers/test_lab.py types it.": ("failover notify test",),
     "It never ends. tests/dashboard runs it.": ("failover dashboard --state /var/lib/failover",),
     "It needs a state directory of its own. tests/remote/test_pushing.py runs it.": (
