@@ -39,8 +39,8 @@ class LossCard:
 
 
 def answer_of(row: Details) -> str:
-    """The answer for a loss or an application. An older controller gives none, and only its "no" can be trusted."""
-    answer = row.get("answer", "no" if row.get("survives") is False else "unknown")
+    """The answer for a loss or an application. An older controller gives none."""
+    answer = row.get("answer", "unknown")
     return answer if answer in ANSWERS else "unknown"
 
 
@@ -81,7 +81,7 @@ def _effects(outcome: Details, at: str) -> Iterator[str]:
         return
     if outcome["unplaced"]:
         yield f"{counted(outcome['unplaced'], 'replica')} would be missing"
-    elif answer == "no" and outcome.get("names"):
+    elif outcome["survives"] is False and outcome.get("names"):
         yield "this region's clients could not be served elsewhere"
     if "answer" not in outcome:
         yield "the leader's release does not forecast what automation would do"

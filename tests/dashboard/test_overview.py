@@ -140,7 +140,7 @@ def test_the_card_of_a_loss_has_the_answer_its_reason_and_its_commands() -> None
         assert text in card
     assert card.count("failover approve last") == 1
     del outcome["answer"], outcome["forecast"]
-    assert loss_cards(status)[0].answer == "unknown"
+    assert {card.region: card.answer for card in loss_cards(status)}["west"] == "unknown"
 
 
 def test_old_inventories_read_unknown() -> None:
