@@ -44,6 +44,8 @@ def summary(report: FleetReport) -> str:
     if report.incidents_known_from > report.since:
         incidents += f"; the record is incomplete before {dated(report.incidents_known_from)[:16]} UTC"
     forecast = f"{automatic} of {len(report.applications)} would recover automatically from every loss in the forecast"
+    if unanswered := sum(application.answer == "unknown" for application in report.applications):
+        forecast += f"; for {unanswered}, that is unknown"
     return f"{forecast if report.forecast_at else 'No forecast is known'}. {incidents}."
 
 

@@ -93,10 +93,6 @@ async def _drill(fleet: DatabaseFleet) -> None:
     await end(fleet)
 
 
-async def _lose_north(fleet: DatabaseFleet) -> None:
-    fleet.kill(NORTH)
-
-
 async def _lose_provider(fleet: DatabaseFleet) -> None:
     fleet.kill(NORTH)
     fleet.kill(SOUTH)
@@ -141,7 +137,7 @@ STORIES = {
     "database": (_lag_then_loss, {"beside": True}),
     "errors": (_errors, {}),
     "false-alarm": (_false_alarm, {}),
-    "approval": (_lose_north, {"mode": Mode.APPROVE}),
+    "approval": (_lose_west, {"mode": Mode.APPROVE}),
     "no-capacity": (_quota_then_loss, {}),
 }
 """By name: what happens, and the settings of shop."""
@@ -193,7 +189,7 @@ def scene(name: str) -> Scene:
 def _crowded() -> Scene:
     """The scene `approval` with 50 applications in 8 regions, and long names."""
     text = _played("approval").replace("shop", "customer-recommendations-and-search-indexing-frontend")
-    recorded = json.loads(text.replace("north", "australia-southeast"))
+    recorded = json.loads(text.replace("west", "australia-southeast"))
     status, history = recorded["status"], traffic_history_from(recorded["traffic"])
     regions = ("us-east-1", "us-west-2", "eu-central-1", "ap-northeast-1", "germanywestcentral")
     status["clusters"] += [

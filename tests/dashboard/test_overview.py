@@ -87,13 +87,13 @@ def test_the_map_has_every_application_in_every_region() -> None:
     recorded = scene("approval")
     picture = fleet_map(recorded.status, recorded.history)
     assert [(column.region, column.tone) for column in picture.columns] == [
-        ("north", "lost"),
+        ("north", "good"),
         ("south", "good"),
-        ("west", "good"),
+        ("west", "lost"),
     ]
     assert {row.application: [(cell.state, cell.share) for cell in row.cells] for row in picture.rows} == {
-        "shop": [("failing", "33"), ("serving", "33"), ("serving", "33")],
-        "ledger": [("down", "0"), ("serving", "50"), ("serving", "50")],
+        "shop": [("serving", "33"), ("serving", "33"), ("failing", "33")],
+        "ledger": [("serving", "50"), ("serving", "50"), ("down", "0")],
     }
     old = fleet_map(recorded.status, replace(recorded.history, until=recorded.history.until - 600))
     assert {cell.percent for row in old.rows for cell in row.cells} == {None}
