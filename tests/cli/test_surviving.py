@@ -8,10 +8,10 @@ import pytest
 from failover.cli import render
 from failover.cli.views.survivability import show
 from failover.controller.status.survivability import sentence_of, survivability_row
+from failover.forecast import Survivability
+from failover.forecast.outcome import IdleWorkload
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import WorkloadRef
-from failover.planner import Survivability
-from failover.planner.what_if.survival import IdleWorkload
 from tests.telemetry.test_sinks import FOUND, outcome
 
 
@@ -45,7 +45,7 @@ def test_who_waits_for_a_person_is_named(capsys: pytest.CaptureFixture[str]) -> 
 def test_an_unseen_cluster_without_a_promise_is_no_alarm(capsys: pytest.CaptureFixture[str]) -> None:
     code, text = told(Survivability(outcomes=(outcome("west", unseen=(ClusterName("west-1"),)),)), capsys)
     assert code == 0
-    assert "every objective" in text
+    assert "no objectives are set" in text
 
 
 def test_what_runs_nowhere_keeps_no_promise(capsys: pytest.CaptureFixture[str]) -> None:
