@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
+from failover.controller.status.survivability import FORECASTS_KEPT
 from failover.dashboard.forecasts import ANSWERS, answer_of
 from failover.dashboard.incident_report import incident_report, with_estimated_miss
 from failover.dashboard.incident_wording import dated, title
@@ -139,7 +140,9 @@ def fleet_report(
 ) -> FleetReport:
     """`forecast`: the leader's answer to `survivability`; without one, the status's own serves. `entries`: those of `DRILLS`."""
     outlook = status.get("outlook") or {}
-    outcomes = forecast["outcomes"] if forecast else outlook.get("regions", ())
+    outcomes = (
+        forecast["outcomes"] if forecast else [_completed(row, status) for row in outlook.get("regions", ())]
+    )
     answers = _answers_by_application(outcomes)
     records = _drill_records([entry for entry in entries if entry.at <= until])
     last_drills = {name: drill for record in records for name, drill in _tested_by(record, since)}
@@ -214,6 +217,19 @@ def _application(
         forecast=forecast,
         last_drill=last_drill,
     )
+
+
+def _completed(outcome: Details, status: Status) -> Details:
+    """The status keeps only a loss's worst forecasts. For the applications that it may have dropped, the answer is unknown."""
+    kept = outcome.get("forecast", [])
+    if len(kept) < FORECASTS_KEPT:
+        return outcome
+    named = {entry["application"] for entry in kept}
+    dropped = (row["name"] for row in status["applications"] if row["name"] not in named)
+    unknown = [
+        {"application": name, "why": "not stored", "commands": [], "recovery_s": None} for name in dropped
+    ]
+    return outcome | {"forecast": [*kept, *unknown]}
 
 
 def _answers_by_application(outcomes: Sequence[Details]) -> dict[str, list[LossAnswer]]:

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from failover.controller.status.survivability import FORECASTS_KEPT
 from failover.model.text import counted, join_abbreviated, short_duration
 from failover.status.document import Details, Status
 from failover.status.times import seconds_of
@@ -69,7 +70,7 @@ def _card(outcome: Details, at: str) -> LossCard:
         summary="; ".join(_effects(outcome, at)),
         reasons=reasons[:REASONS_MAX],
         commands=commands[:COMMANDS_MAX],
-        more=len(reasons) > REASONS_MAX or len(commands) > COMMANDS_MAX,
+        more=len(forecasts) >= FORECASTS_KEPT or len(reasons) > REASONS_MAX or len(commands) > COMMANDS_MAX,
     )
 
 
@@ -91,6 +92,8 @@ def _effects(outcome: Details, at: str) -> Iterator[str]:
         if writer["safe_until"]:
             behind_s = seconds_of(at) - seconds_of(writer["safe_until"])
             yield f"database {writer['database']} may lose {writes_text(behind_s)}"
+    if len(forecasts) >= FORECASTS_KEPT:
+        forecasts = ()  # the status may have dropped the slowest and the busiest
     times = [entry["recovery_s"] for entry in forecasts]
     if answer == "automatic" and times and None not in times:
         yield f"served again after about {short_duration(max(times))}"

@@ -45,6 +45,7 @@ _SENTENCE_ENDS = re.compile(r"(?<=\.) (?!(?:A|AAAA|CNAME)\b)")
 _CAPITALISED_WORDS = (
     "region",
     "provider",
+    "only",
     "database",
     "cluster",
     "drill",

@@ -11,6 +11,7 @@ from failover.cli import render
 from failover.cli.actions.fleet_report import read_fleet_report
 from failover.cli.exit_codes import Stop
 from failover.cli.views.fleet_report import show_fleet_report
+from failover.controller.status.survivability import FORECASTS_KEPT
 from failover.dashboard import fleet_wording
 from failover.dashboard.pages import fleet_page
 from failover.model.codec import to_plain
@@ -58,6 +59,13 @@ def test_each_application_has_the_worst_answer_of_its_losses() -> None:
     report = recorded.report()
     assert [application.answer for application in report.applications] == ["no", "unknown"]
     assert "Loss of region/south: &lt;b&gt;why." in fleet_page(report)
+
+
+def test_an_answer_that_the_status_has_dropped_is_unknown() -> None:
+    recorded = scene("healthy")
+    outcome = recorded.status["outlook"]["regions"][0]
+    outcome["forecast"] = [outcome["forecast"][0] | {"application": "other"}] * FORECASTS_KEPT
+    assert {row.answer for row in read_fleet_report(recorded, None, None).applications} == {"unknown"}
 
 
 def test_an_outage_that_no_failover_ended_misses_the_rto() -> None:
