@@ -226,7 +226,7 @@ def _completed(outcome: Details, status: Status) -> Details:
         return outcome
     named = {entry["application"] for entry in kept}
     dropped = (row["name"] for row in status["applications"] if row["name"] not in named)
-    unknown = [
+    unknown: list[Details] = [
         {"application": name, "why": "not stored", "commands": [], "recovery_s": None} for name in dropped
     ]
     return outcome | {"forecast": [*kept, *unknown]}

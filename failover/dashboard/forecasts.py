@@ -99,4 +99,5 @@ def _effects(outcome: Details, at: str) -> Iterator[str]:
         yield f"served again after about {short_duration(max(times))}"
     if loads := [entry["load_percent"] for entry in forecasts if entry["load_percent"] is not None]:
         yield f"busiest cluster at {max(loads):.0f} % load"
-    yield from [*outcome.get("uncertain", ()), *outcome.get("unproven", ())][:1]
+    if answer == "automatic":
+        yield from [*outcome.get("uncertain", ()), *outcome.get("unproven", ())][:1]
