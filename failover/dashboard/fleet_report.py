@@ -279,7 +279,7 @@ def _tested_by(record: DrillRecord, since: datetime) -> Iterator[tuple[str, Last
     for name in began.moves:
         is_proven = began.can_prove(name)
         if name in left_out or (record.measured and is_proven and name not in recoveries):
-            continue  # it was in mode `observe`, or had nothing in the domain
+            continue  # it had nothing in the domain to move
         unproven = record.outcome is DrillOutcome.PASSED and not is_proven
         yield (
             name,

@@ -14,7 +14,7 @@ from failover.lab.virtual import run_virtual
 from failover.model.checks import Answer
 from failover.model.codec import to_plain
 from failover.model.drills import DRILLS, DrillMethod, DrillOutcome
-from failover.model.policy import Mode, Policy
+from failover.model.policy import Policy
 from tests.controller.test_drills import drilled, end, held_away, is_home, records, say
 from tests.dashboard.scenes import with_ledger
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH, WEST, DatabaseFleet, play
@@ -128,15 +128,13 @@ def test_a_serving_application_that_vantages_cannot_resolve_still_refuses_it() -
 
 
 @pytest.mark.parametrize(
-    ("settings", "drill", "reason"),
+    ("drill", "reason"),
     [
-        ({"mode": Mode.OBSERVE}, {}, "observe"),
-        ({}, {"how": DrillMethod.APPLICATION, "applications": ("ledger",)}, "do not list it"),
+        ({"beside": True}, "beside database orders"),
+        ({"how": DrillMethod.APPLICATION, "applications": ("ledger",)}, "do not list it"),
     ],
 )
-def test_an_application_that_is_left_out_is_not_tested(
-    settings: dict[str, Any], drill: dict[str, Any], reason: str
-) -> None:
+def test_an_application_that_is_left_out_is_not_tested(drill: dict[str, Any], reason: str) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         await held_away(fleet)
         await end(fleet)
@@ -145,4 +143,4 @@ def test_an_application_that_is_left_out_is_not_tested(
         (untested,) = (row for row in made.promises if not row.tested)
         assert (untested.subject, reason in untested.note) == ("shop", True)
 
-    play(story, with_ledger(drilled(shop=settings, **drill)))
+    play(story, with_ledger(drilled(**drill)))

@@ -8,7 +8,7 @@ from failover.model.databases import part_name
 from failover.model.drills import Drill, DrillBegan, UntestedApplication
 from failover.model.ids import ApplicationName, DatabaseName, Domain
 from failover.model.plan import Plan
-from failover.model.policy import Mode, Policy
+from failover.model.policy import Policy
 from failover.model.replication import DatabaseState
 from failover.model.text import join_abbreviated
 
@@ -67,8 +67,6 @@ def untested_applications(
             continue
         if began.drill.applications and application.name not in began.drill.applications:
             reason = "the drill's `applications` do not list it"
-        elif application.mode is Mode.OBSERVE:
-            reason = "drills skip applications in mode `observe`"
         elif application.beside and application.name not in began.moves:
             reason = (
                 f"it stayed beside database {application.beside}, which the drill's `databases` do not list"
