@@ -17,9 +17,9 @@ from failover.model.delivery import Certainty, Delivery, Tool
 from failover.model.holds import HoldAbility, ReplicaHolds
 from failover.model.ids import DomainKind
 from failover.model.plan import Plan, RunKind
+from failover.model.policy import Mode
 from failover.model.snapshot import Snapshot
 from failover.model.verdict import VerdictKind
-from failover.model.policy import Mode
 from failover.model.zones import Publish
 from failover.planner.desired.policy_updates import unlisted_workloads
 from tests.planner.fleet import (
