@@ -127,7 +127,8 @@ def _read_part(
     for refusal in refusals:
         # A shortage without a missing replica is one of ready replicas, or of replicas where the clients go.
         if refusal.code not in JUDGED_ELSEWHERE or (refusal.code in SHORTAGES and not own.unplaced):
-            certain = refusal.code not in UNDECIDED_RULES
+            is_guess = refusal.code in SHORTAGES and not all(map(fleet.fresh, own.application.clusters))
+            certain = refusal.code not in UNDECIDED_RULES and not is_guess
             own.obstacles.append(Obstacle(application=name, sentence=refusal.sentence, certain=certain))
     if own.waits and SINGLE_WRITER in run.by_hand.overridden:
         _note_single_writers(fleet, own)

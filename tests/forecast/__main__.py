@@ -31,6 +31,9 @@ def main() -> int:
     render.line(f"{len(trials)} fleets; answers: {dict(answers)}")
     render.line(f"automatic, but a person was needed or clients kept failing: {len(broken)}")
     render.line(f"handled by automation: {len(handled)}, and forecast so: {len(handled) - len(unforeseen)}")
+    render.line(
+        f"served although replicas stayed missing: {sum(one.was_served for one in trials) - len(handled)}"
+    )
     render.line(f"commands typed: {sum(bool(trial.helped) for trial in trials)}, in vain: {len(useless)}")
     return int(bool(broken) or len(unforeseen) > (1 - FORESEEN_MIN) * len(handled))
 

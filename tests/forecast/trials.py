@@ -42,6 +42,7 @@ class Trial:
     """`forecast`: each application's answer; one that the loss does not touch counts as automatic.
 
     `handled`: whether its clients were served again, with no person needed. `helped`: the same after the forecast's commands.
+    `is_complete`: as many replicas of the workloads that serve clients are ready as before the loss.
     """
 
     seed: int
@@ -51,6 +52,7 @@ class Trial:
     reasons: dict[str, str] = field(default_factory=dict)
     handled: dict[str, bool] = field(default_factory=dict)
     helped: dict[str, bool] = field(default_factory=dict)
+    is_complete: bool = False
 
     @property
     def broken_promises(self) -> list[str]:
@@ -63,8 +65,13 @@ class Trial:
         return [name for name, helped in self.helped.items() if not helped]
 
     @property
-    def was_handled(self) -> bool:
+    def was_served(self) -> bool:
         return all(self.handled.values())
+
+    @property
+    def was_handled(self) -> bool:
+        """An evacuation that leaves replicas missing ends `partial`, and asks a person for capacity."""
+        return self.was_served and self.is_complete
 
     @property
     def was_promised(self) -> bool:
@@ -73,6 +80,16 @@ class Trial:
 
 def play_trial(seed: int) -> Trial:
     return run_virtual(_sampled_trial(seed) if seed % 3 == 0 else _simulated_trial(seed))
+
+
+def _ready(world: SimulatedWorld) -> list[int]:
+    """For each application, the ready replicas of the workload that serves its clients."""
+    refs = (application.workloads[0].ref for application in world.policy.applications)
+    return [sum(world.ready(cluster, ref) for cluster in world.clusters) for ref in refs]
+
+
+def _is_complete(world: SimulatedWorld, before: list[int]) -> bool:
+    return all(now >= then for now, then in zip(_ready(world), before, strict=True))
 
 
 async def _ask(world: SimulatedWorld, trial: Trial) -> list[dict[str, Any]]:
@@ -104,10 +121,13 @@ async def _simulated_trial(seed: int) -> Trial:
     (kind,) = dice.choices(list(KINDS), list(KINDS.values()))
     domain = dice.choice([one for one in world.policy.fleet.domains() if one.kind is kind])
     trial = Trial(seed=seed, fleet=shape.name, loss=str(domain))
-    rows = await _ask(world, trial)
+    rows, before = await _ask(world, trial), _ready(world)
     lost = [entry.name for entry in world.policy.fleet.clusters_in(domain)]
     kill_clusters(world, lost, dice.choice((Outcome.TIMEOUT, Outcome.REFUSED)))
     trial.handled = await _await_service(world, witness)
+    if trial.was_served and not _is_complete(world, before):
+        await world.clock.sleep(world.behaviour.start_s)
+    trial.is_complete = _is_complete(world, before)
     waiting = [row for row in rows if row["answer"] == "person"]
     if waiting and world.acting is not None:  # without a leader, the commands need a real machine
         for command in dict.fromkeys(command for row in waiting for command in row["commands"]):
@@ -173,11 +193,11 @@ async def _sampled_trial(seed: int) -> Trial:
     await world.start()
     trial = Trial(seed=seed, fleet=f"{name} {traffic} {fleet!r} {shape.statement!r}", loss=f"region/{region}")
     await _ask(world, trial)
-    served_s = 0
+    served_s, before = 0, _ready(world)
     for second in range(int(PATIENCE_S + 2 * fleet.start + fleet.ttl)):
         served_s = served_s + 1 if world.play_second(second) < FAILING_MIN else 0
         await world.clock.sleep(1)
-        if served_s >= SERVED_S and second >= 2 * SERVED_S:
+        if served_s >= SERVED_S and second >= 2 * SERVED_S + fleet.start:
             break
     # The physics counts all applications together, so a failure is put down to those that were not promised, if there are any.
     is_served = served_s >= SERVED_S
@@ -185,5 +205,6 @@ async def _sampled_trial(seed: int) -> Trial:
         name: is_served or (not trial.was_promised and answer == "automatic")
         for name, answer in trial.forecast.items()
     }
+    trial.is_complete = _is_complete(world, before)
     await world.end()
     return trial

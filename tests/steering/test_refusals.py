@@ -18,12 +18,13 @@ from failover.model.inventory import PermissionProblem
 from failover.model.policy import Policy
 from failover.model.records import RecordType, ZoneState
 from failover.model.snapshot import Snapshot
-from failover.model.time import Now
 from failover.model.verdict import Judgement
 from failover.model.zones import Publish
 from tests.dnszones.worlds import CloudDNSWorld, LoopClock, Route53World
+from tests.planner.fleet import NOW, inventory, verdict
+from tests.planner.fleet import state as workload_state
 from tests.planner.what_if import what_if
-from tests.support.policies import NAME
+from tests.support.policies import NAME, WEB
 
 from .owners import ADDRESSES, Owner, Row, alias, host, mark, steering, valued, weighted_items
 
@@ -43,9 +44,13 @@ async def looked_at(policy: Policy, *, prepared: bool = True) -> tuple[list[Perm
         )
     finally:
         await zone.close()
-    now: Now = LoopClock().now()
+    clusters = [entry.name for entry in policy.fleet.clusters]
     return found, Snapshot(
-        now=now, policy_generation=policy.generation, judgement=Judgement(verdicts=()), zones=(state,)
+        now=NOW,
+        policy_generation=policy.generation,
+        judgement=Judgement(verdicts=tuple(map(verdict, clusters))),
+        inventories=tuple(inventory(name, workload_state(WEB, 2)) for name in clusters),
+        zones=(state,),
     )
 
 
@@ -60,7 +65,7 @@ async def assert_refused(policy: Policy, words: str, **how: Any) -> None:
     (part,) = what_if(snapshot, policy, NORTH).applications
     assert not part.records
     (outcome,) = survivability(snapshot, policy, [NORTH]).outcomes
-    assert [mentions(one.sentence, words) and one.certain for one in outcome.names] == [True]
+    assert [mentions(one.sentence, words) and one.certain for one in outcome.names] == [True], outcome.names
     assert outcome.survives is False
 
 
@@ -268,14 +273,18 @@ async def test_a_member_may_lead_to_its_cluster_by_a_plain_record_of_the_zone(ro
     assert (found, snapshot.zones[0].record_sets[0].values) == ([], ("north-1", "south-1"))
 
 
-@pytest.mark.parametrize(("beside", "certain"), [((), True), ((alias("sorry", Weight=1),), False)])
+@pytest.mark.parametrize("beside", [(), (alias("sorry", Weight=1),)])
 async def test_the_loss_of_a_names_only_cluster_is_not_survived(
-    route53: Route53World, beside: Sequence[Row], certain: bool
+    route53: Route53World, beside: Sequence[Row]
 ) -> None:
     route53.fake.put(BOTH[0], *beside)
-    policy = steering(route53.zone, "north")
+    policy = steering(route53.zone, "north", "south")
+    (shop,) = policy.applications
+    policy = replace(
+        policy, applications=(replace(shop, dns=(replace(shop.dns[0], clusters=("north-1",)),)),)
+    )
     _, snapshot = await looked_at(policy)
     (outcome,) = survivability(snapshot, policy, [NORTH]).outcomes
-    assert [(one.certain, "has nothing left" in one.sentence) for one in outcome.names] == [(certain, True)]
+    assert (outcome.survives, outcome.forecasts[0].answer) == (False, "no"), outcome
     (unread,) = survivability(replace(snapshot, zones=()), policy, [NORTH]).outcomes
     assert [(one.certain, "could not be read" in one.sentence) for one in unread.names] == [(False, True)]
