@@ -206,6 +206,7 @@ def answer_for(
         commands=() if own.fails else commands_for(run, domains, own.waits),
         recovery_s=recovery_s,
         load_percent=own.clients.load_percent,
+        load_assumed=own.clients.load_assumed,
     )
 
 

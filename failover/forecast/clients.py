@@ -25,6 +25,7 @@ class ClientsAfter:
 
     percents: Mapping[ClusterName, int] = field(default_factory=dict)
     load_percent: int | None = None
+    load_assumed: bool = False
     obstacles: tuple[Obstacle, ...] = ()
     doubt: str = ""
 
@@ -47,6 +48,9 @@ def clients_after(
     changed = outlook.clients.after(zip(part.record_zones, part.records, strict=False))
     shares = changed.shares(outlook.baseline)
     obstacles = tuple(_misdirected(fleet, application, shares, lost))
+    if outlook.clients.known and not changed.known:
+        sentence = f"a DNS name of {application.name} would have nothing left but records that failover does not probe"
+        obstacles += (Obstacle(application=application.name, sentence=sentence, certain=False),)
     if not changed.known or not shares.keys().isdisjoint(lost):
         return ClientsAfter(obstacles=obstacles)
     planned = {(row.cluster, row.workload): row.after for row in part.placements if row.after > row.before}
@@ -72,6 +76,7 @@ def clients_after(
     return ClientsAfter(
         percents=percents,
         load_percent=None if busiest.load == inf else round(100 * busiest.load),
+        load_assumed=source is LoadSource.ASSUMED,
         obstacles=obstacles,
         doubt=doubt,
     )

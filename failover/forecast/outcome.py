@@ -59,6 +59,8 @@ class ApplicationForecast:
     commands: tuple[str, ...] = ()
     recovery_s: float | None = None
     load_percent: int | None = None
+    load_assumed: bool = False
+    """Nothing states or measures the usual load, so it is taken to be two thirds."""
 
 
 @value_type

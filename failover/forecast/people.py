@@ -9,7 +9,7 @@ from failover.model.endpoints import has_endpoint
 from failover.model.ids import Domain
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application, Mode, Policy
-from failover.model.reasons import Refusal
+from failover.model.reasons import SHORTAGES, Refusal
 from failover.model.text import join_abbreviated
 from failover.model.values import value_type
 from failover.planner.databases.surviving import LostWriter
@@ -49,6 +49,10 @@ def waits_of(
     """`parts`: the application's share of automation's plan and of the person's. What both plans refuse is no wait."""
     automatic, by_hand = parts
     lasting = {refusal.code for refusal in refusals_of(by_hand)}
+    if run.undetected.intersection(
+        application.clusters
+    ):  # automation would make no plan that could fall short
+        lasting.update(SHORTAGES)
     # Without a confirmed loss, automation never gets as far as the guards.
     waits = [*_unnoticed(run, policy, application)] or [_wait_for(run, policy, stop) for stop in run.stops]
     if any(wait.code == "frozen" for wait in waits):  # both limits would say the same

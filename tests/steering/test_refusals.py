@@ -273,9 +273,9 @@ async def test_a_member_may_lead_to_its_cluster_by_a_plain_record_of_the_zone(ro
     assert (found, snapshot.zones[0].record_sets[0].values) == ([], ("north-1", "south-1"))
 
 
-@pytest.mark.parametrize("beside", [(), (alias("sorry", Weight=1),)])
+@pytest.mark.parametrize(("beside", "answer"), [((), "no"), ((alias("sorry", Weight=1),), "unknown")])
 async def test_the_loss_of_a_names_only_cluster_is_not_survived(
-    route53: Route53World, beside: Sequence[Row]
+    route53: Route53World, beside: Sequence[Row], answer: str
 ) -> None:
     route53.fake.put(BOTH[0], *beside)
     policy = steering(route53.zone, "north", "south")
@@ -285,6 +285,6 @@ async def test_the_loss_of_a_names_only_cluster_is_not_survived(
     )
     _, snapshot = await looked_at(policy)
     (outcome,) = survivability(snapshot, policy, [NORTH]).outcomes
-    assert (outcome.survives, outcome.forecasts[0].answer) == (False, "no"), outcome
+    assert (bool(outcome.survives), outcome.forecasts[0].answer) == (False, answer), outcome.forecasts
     (unread,) = survivability(replace(snapshot, zones=()), policy, [NORTH]).outcomes
     assert [(one.certain, "could not be read" in one.sentence) for one in unread.names] == [(False, True)]

@@ -117,7 +117,7 @@ def _cells(forecast: Row) -> tuple[str, ...]:
     return (
         ANSWERS.get(forecast["answer"], "unknown"),
         "-" if recovery_s is None else f"{recovery_s:.0f} s",
-        "-" if load is None else f"{load} %",
+        "-" if load is None else f"{load} %" + " (assumed)" * forecast["load_assumed"],
     )
 
 
