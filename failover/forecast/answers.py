@@ -104,7 +104,7 @@ def findings_of(
         shed_to |= {(row.cluster, row.workload): row.after for row in own.part.sheds}
     for own in findings.values():
         if is_touched(fleet, own, run):
-            _read_part(fleet, own, run, shed_to)
+            _read_part(fleet, policy, own, run, shed_to)
     _note_unread_clusters(fleet, run, list(findings.values()))
     return findings
 
@@ -120,7 +120,11 @@ def is_touched(fleet: FleetView, own: Findings, run: DryRun) -> bool:
 
 
 def _read_part(
-    fleet: FleetView, own: Findings, run: DryRun, shed_to: Mapping[tuple[ClusterName, WorkloadRef], int]
+    fleet: FleetView,
+    policy: Policy,
+    own: Findings,
+    run: DryRun,
+    shed_to: Mapping[tuple[ClusterName, WorkloadRef], int],
 ) -> None:
     """Notes what even a person's plan leaves undone, and where it leaves the clients."""
     name, refusals = own.application.name, list(refusals_of(own.part))
@@ -133,7 +137,8 @@ def _read_part(
     if own.waits and SINGLE_WRITER in run.by_hand.overridden:
         _note_single_writers(fleet, own)
     if all(refusal.code in ("cron-job", WORKLOAD_MISSING) for refusal in refusals):
-        own.clients = clients_after(fleet, own.application, own.part, run.lost, shed_to)
+        part = own.part if own.waits else replicas.after_suspension(run, policy, own.part)
+        own.clients = clients_after(fleet, own.application, part, run.lost, shed_to)
         # Missing replicas explain an overload.
         own.obstacles += own.clients.obstacles if not own.short else ()
         own.doubts += filter(None, [own.clients.doubt])

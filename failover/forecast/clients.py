@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import field
+from fractions import Fraction
 from math import inf
 
 from failover.forecast.outcome import Obstacle
@@ -17,6 +18,10 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import last_resorts
 
 KNOWN_LOADS = (LoadSource.POLICY, LoadSource.REQUESTS)
+ROUNDING = Fraction(9, 8)
+"""Replicas come whole: of nine in two clusters, four bear this multiple of their usual load."""
+STATED_LOAD_TRUSTED = Fraction(3, 4)
+"""A stated load may be a quarter too low, so a prediction above this share may really be an overload."""
 
 
 @value_type
@@ -69,10 +74,14 @@ def clients_after(
         obstacles += (Obstacle(application=application.name, sentence=load, certain=True),)
     elif busiest.overloaded and source is not LoadSource.ASSUMED:
         doubt = f"at worst, {load}"
-    elif source is LoadSource.ASSUMED and any(
-        cluster.overloaded for cluster in outlook.cautious.with_shares(shares, ready).clusters.values()
-    ):
-        doubt = f"by an assumed load, {load}: state the application's `load`"
+    elif busiest.load > ROUNDING * max((one.load or 0 for one in outlook.now().clusters.values()), default=0):
+        # No replica bears this much today, so only the figure for its load says whether it can.
+        if source is LoadSource.ASSUMED:
+            doubt = (
+                f"by an assumed load, {load}, more than any cluster gets now: state the application's `load`"
+            )
+        elif source is LoadSource.POLICY and busiest.load > STATED_LOAD_TRUSTED:
+            doubt = f"by the stated `load`, {load}, which leaves no margin for an error in that figure"
     return ClientsAfter(
         percents=percents,
         load_percent=None if busiest.load == inf else round(100 * busiest.load),

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from failover.forecast.dry_run import DryRun
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import ApplicationPlan, Plan, RunKind
-from failover.model.policy import Application, OnShortage, Policy, WorkloadRef
+from failover.model.policy import Application, OnShortage, Policy, TrafficOrder, WorkloadRef
 from failover.model.reasons import SHORTAGES
 from failover.model.replicas import ReplicaMode
 from failover.model.resources import Resources, total
@@ -73,6 +73,31 @@ def placed_by_prescaling(run: DryRun, policy: Policy) -> dict[ApplicationName, A
         if part.application in parts and part.left_out is None
         if part.unplaced < parts[part.application].unplaced
     }
+
+
+def after_suspension(run: DryRun, policy: Policy, part: ApplicationPlan) -> ApplicationPlan:
+    """The part as it ends if the application has adaptive traffic, and a cluster without replicas takes some over.
+
+    The pre-scaling for the suspension comes first, and fills only clusters that are in DNS. The empty one gets the rest. For
+    example, a plan for 4 + 4 replicas ends as 5 + 3 if the serving cluster has room for a fifth.
+    """
+    starts_cluster = any(row.after and not row.before for row in part.placements)
+    if not starts_cluster or policy.application(part.application).traffic is not TrafficOrder.ADAPTIVE:
+        return part
+    request = replace(run.request, run_kind=RunKind.PREPARATION, applications=(part.application,))
+    early = {
+        (row.cluster, row.workload): row.after
+        for early_part in plan(run.snapshot, policy, request).applications
+        for row in early_part.placements
+    }
+    taken, rows = Counter[WorkloadRef](), []
+    for row in sorted(part.placements, key=lambda row: not row.before):
+        after = max(row.after, early.get((row.cluster, row.workload), 0))
+        if not row.before:
+            after = max(min(1, after), after - taken[row.workload])
+        taken[row.workload] += after - row.after
+        rows.append(replace(row, after=after))
+    return replace(part, placements=tuple(rows))
 
 
 def capacity_taken(fleet: FleetView, parts: Iterable[ApplicationPlan]) -> dict[ClusterName, Resources]:

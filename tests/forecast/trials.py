@@ -129,7 +129,8 @@ async def _simulated_trial(seed: int) -> Trial:
         await world.clock.sleep(world.behaviour.start_s)
     trial.is_complete = _is_complete(world, before)
     waiting = [row for row in rows if row["answer"] == "person"]
-    if waiting and world.acting is not None:  # without a leader, the commands need a real machine
+    # `store detach` needs a real machine.
+    if waiting and not any("failover store detach" in row["commands"] for row in waiting):
         for command in dict.fromkeys(command for row in waiting for command in row["commands"]):
             await _type(world, command)
         served = await _await_service(world, witness)
