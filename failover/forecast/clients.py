@@ -20,6 +20,8 @@ from failover.planner.placement.eligibility import last_resorts
 KNOWN_LOADS = (LoadSource.POLICY, LoadSource.REQUESTS)
 ROUNDING = Fraction(9, 8)
 """Replicas come whole: of nine in two clusters, four bear this multiple of their usual load."""
+PLANNED_PEAK = Fraction(6, 5)
+"""Under routing by location, the planner sizes each cluster for this multiple in the worst case, that all moved clients come to it."""
 STATED_LOAD_TRUSTED = Fraction(3, 4)
 """A stated load may be a quarter too low, so a prediction above this share may really be an overload."""
 
@@ -74,7 +76,9 @@ def clients_after(
         obstacles += (Obstacle(application=application.name, sentence=load, certain=True),)
     elif busiest.overloaded and source is not LoadSource.ASSUMED:
         doubt = f"at worst, {load}"
-    elif busiest.load > ROUNDING * max((one.load or 0 for one in outlook.now().clusters.values()), default=0):
+    elif busiest.load > (PLANNED_PEAK if changed.by_location else ROUNDING) * max(
+        (one.load or 0 for one in outlook.now().clusters.values()), default=0
+    ):
         # No replica bears this much today, so only the figure for its load says whether it can.
         if source is LoadSource.ASSUMED:
             doubt = (
