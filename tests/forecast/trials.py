@@ -154,7 +154,10 @@ async def _type(world: SimulatedWorld, command: str) -> None:
     for run in _awaiting_approval(world)[:1] if command == "failover approve" else ():
         command = f"{command} {run.id}"
     if request := request_of_command(command):
-        answer = await world.command(**request)
+        deadline, answer = world.mono + PATIENCE_S, await world.command(**request)
+        while "busy" in answer.get("refused", ()) and world.mono < deadline:
+            await world.clock.sleep(1)
+            answer = await world.command(**request)
         if answer.get("run"):
             await end_of_run(world, str(answer["run"]))
 
