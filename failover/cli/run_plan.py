@@ -46,6 +46,11 @@ def confirmed_name(plan: Row) -> str:
     return str(parts[0]["application"]) if one else domain_of(plan)
 
 
+def has_terminal() -> bool:
+    """Whether a person can see a question and answer it."""
+    return sys.stdin.isatty() and sys.stderr.isatty()
+
+
 def confirm(
     place: Place,
     name: str,
@@ -60,7 +65,7 @@ def confirm(
     """
     if yes:
         return
-    if not (sys.stdin.isatty() and sys.stderr.isatty()):
+    if not has_terminal():
         raise Stop(
             exit_codes.USAGE, f"{if_declined}: there is no terminal to ask for confirmation; add --yes"
         )

@@ -45,7 +45,7 @@ from statistics import NormalDist
 
 from failover.health.quorum import starts_with_failures
 from failover.model.ids import RegionName
-from failover.model.policy import Fleet, Policy
+from failover.model.policy import Fleet, Mode, Policy
 from failover.model.timing import Timing
 
 BLIPS_PER_YEAR = 365.25
@@ -232,9 +232,11 @@ def describe_detection_quality(policy: Policy) -> tuple[str, ...]:
         )
     kinds = ", ".join(_describe_detection(fleet, outside, silent=silent) for silent in (False, True))
     sentences = [
-        f"profile {timing.profile}: the outage of a region is confirmed after {kinds}, plus network time",
-        _describe_false_alarms(fleet, region, outside),
+        f"profile {timing.profile}: the outage of a region is confirmed after {kinds}, plus network time"
     ]
+    if policy.applications and all(application.mode is not Mode.AUTO for application in policy.applications):
+        return (*sentences, "no application has `mode: auto`, so no outage is evacuated without a person")
+    sentences.append(_describe_false_alarms(fleet, region, outside))
     if outside == fleet.quorum:
         sentences.append(
             f"there are just enough vantages outside region {region} for a quorum. If one of them stops reporting, "

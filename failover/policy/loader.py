@@ -97,6 +97,7 @@ def load(
     elsewhere: bool = False,
     vantages_follow: bool = False,
     pushes: Sequence[TeamPush] = (),
+    drafts: Mapping[Path, str] | None = None,
 ) -> LoadResult:
     """Like `load_directory`, but also returns warnings and manifests.
 
@@ -108,9 +109,10 @@ def load(
     `elsewhere`: the CA bundles are on another machine.
     `vantages_follow`: the caller adds vantages and references, and then checks whether they suffice for mode `auto`.
     `pushes`: team pushes to merge into the folder's applications.
+    `drafts`: texts to load as if these files held them.
     """
     with _gc_disabled():
-        files, read = _read(directory)
+        files, read = _read(directory, drafts or {})
         for item in read.parsed:
             item.marked.source.elsewhere = elsewhere
         before, read.vantages_follow, read.pushes = manifests_before or {}, vantages_follow, pushes
@@ -355,7 +357,7 @@ def _parse_with_spec(marked: MarkedDocument, spec: dict[str, Any]) -> Parsed | N
     return None if problems else item
 
 
-def _read(directory: Path) -> tuple[list[Path], ReadDocuments]:
+def _read(directory: Path, drafts: Mapping[Path, str]) -> tuple[list[Path], ReadDocuments]:
     """Reads the directory, then the folders that the Fleet names. Returns the policy files and their documents.
 
     Reads outer folders first, because their documents say which inner folders contain manifests.
@@ -371,13 +373,17 @@ def _read(directory: Path) -> tuple[list[Path], ReadDocuments]:
         reached |= {path for path, depth in fresh.items() if depth == min(fresh.values())}
         chosen, others = classify_files(directory, [path for path in found if path in reached])
         for path in chosen:
-            if path not in files:
+            if path in drafts and path not in files:
+                read.text(path, drafts[path])
+            elif path not in files:
                 read.file(path)
             if len(read.problems) >= PROBLEMS_MAX:
                 raise _policy_error(read.problems, directory)
         files = chosen
         if not read.folders():
             break
+    for path in (path for path in drafts if path not in files):
+        read.text(path, drafts[path])
     read.left_out += others
     values = read.drop_values_files()
     return [path for path in files if str(path) not in values], read

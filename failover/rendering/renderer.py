@@ -6,7 +6,7 @@ An `order` is a request to render one folder. It includes a digest of the source
 import math
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from threading import Event, Lock
@@ -106,6 +106,7 @@ def load_rendered(
     elsewhere: bool = False,
     vantages_follow: bool = False,
     pushes: Sequence[TeamPush] = (),
+    drafts: Mapping[Path, str] | None = None,
 ) -> LoadResult:
     """Loads a policy like `failover.policy.load`, and renders its charts and Kustomize folders. Blocks, so do not use it in an
     incident.
@@ -120,6 +121,7 @@ def load_rendered(
         elsewhere=elsewhere,
         vantages_follow=vantages_follow,
         pushes=pushes,
+        drafts=drafts,
     )
 
 

@@ -190,6 +190,8 @@ class Reader:
             line,
         ):
             os.write(keyboard, f"{(asks[1] or 'web').rpartition('/')[2]}\n".encode())
+        if re.match(r"failover (init|join) (?!.*--(yes|dry-run))", line):
+            os.write(keyboard, b"yes\n")
         if " -w" in line:
             select.select([keyboard], [], [], PATIENCE_S)  # it has started
             time.sleep(WATCH_S)

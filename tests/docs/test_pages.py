@@ -158,7 +158,8 @@ def follow_tutorial(reader: Reader, request: pytest.FixtureRequest) -> None:
 
 def test_tutorial_and_readme(reader: Reader, request: pytest.FixtureRequest) -> None:
     follow_tutorial(reader, request)
-    reader.follow("README.md", again=False)
+    contexts, shows = {"east west central": "north-1 south-1 west-1"}, {"failover assess": "If region/"}
+    reader.follow("README.md", again=False, names=contexts, shows=shows)
 
 
 def test_planned_drain(reader: Reader) -> None:

@@ -31,6 +31,12 @@ RUN_ELSEWHERE = {
             "--store-cert east.pem --store-key east.key --listen 0.0.0.0:7443 --tls-cert tls.crt --tls-key tls.key"
         ),
     ),
+    "tests/real/test_first_look.py types it, on real clusters.": (
+        "failover assess east west central --region east=us-east-1 --region west=us-west-2 --region central=us-east-2",
+        "failover assess east west central -o json",
+        "kubectl create clusterrole failover-assess --verb=list --resource=nodes",
+        "kubectl create clusterrolebinding failover-assess --clusterrole=failover-assess --user=alice",
+    ),
     "tests/gitops types it, beside Argo CD and Flux.": ("failover init east west --hold-replicas",),
     "tests/install types it on real nodes, with Traefik as the ingress controller.": (
         "failover install --renew",

@@ -11,6 +11,7 @@ from failover.health.detection_model import (
     detection_s,
     false_evacuations,
 )
+from failover.model.policy import Mode
 from tests.policy.facts import mentions
 
 from .world import BALANCED, FAST, FIVE, THREE, fleet_policy
@@ -100,3 +101,13 @@ def test_exactly_a_quorum_outside_is_told_what_it_costs() -> None:
 def test_three_vantages_outside_every_region_are_the_least_that_can_dissent() -> None:
     sentences = describe_detection_quality(fleet_policy(vantages=THREE, timing=BALANCED))
     assert "0.0028 false evacuations" in sentences[1]
+
+
+@pytest.mark.parametrize("mode", Mode)
+def test_false_evacuations_are_counted_only_if_automation_may_evacuate(mode: Mode) -> None:
+    policy = fleet_policy(vantages=THREE, applications=("shop", "ledger"))
+    shop, ledger = policy.applications
+    applications = (replace(shop, mode=Mode.RECOMMEND), replace(ledger, mode=mode))
+    sentences = describe_detection_quality(replace(policy, applications=applications))
+    assert "is confirmed after" in sentences[0]
+    assert ("false evacuations" in " ".join(sentences)) == (mode is Mode.AUTO)

@@ -1,11 +1,24 @@
-"""The commands that create a fleet and manage its clusters: `init`, `join`, `rotate-tokens`, `unjoin`."""
+"""The commands that create a fleet and manage its clusters: `assess`, `init`, `join`, `rotate-tokens`, `unjoin`."""
 
 from typing import Annotated
 
 import typer
 
-from failover.cli.app import SETUP_PANEL, KubeconfigOption, Overrides, Policies, State, WithData, Yes, app
+from failover.cli import render
+from failover.cli.app import (
+    SETUP_PANEL,
+    DryRun,
+    KubeconfigOption,
+    Output,
+    Overrides,
+    Policies,
+    State,
+    WithData,
+    Yes,
+    app,
+)
 from failover.cli.directories import local_place, own_kubeconfig, place_of
+from failover.cli.exit_codes import Stop
 
 Contexts = Annotated[
     list[str],
@@ -81,6 +94,39 @@ TokenForOption = Annotated[
 
 
 @app.command(rich_help_panel=SETUP_PANEL)
+def assess(
+    context: Contexts,
+    region: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--region",
+            metavar="CONTEXT=REGION",
+            help="A cluster's region (repeatable). Default: read from the cluster's nodes.",
+            show_default=False,
+        ),
+    ] = None,
+    endpoint: Annotated[
+        str,
+        typer.Option(
+            "--endpoint",
+            help="How clients reach each cluster: service/NAMESPACE/NAME. Default: the ingress that all its routes share.",
+        ),
+    ] = "",
+    kubeconfig: KubeconfigOption = "",
+    output: Output = render.Format.TABLE,
+) -> None:
+    """Take a first look at your clusters, without changing them.
+
+    Finds the applications, and shows what failover could do after the loss of each region, and what is missing. It needs
+    only permission to read, and nothing installed. Exit with 5 if some of the clusters could not be read.
+    """
+    from failover.cli.assessment.assess import assess as look
+    from failover.cli.views.assessment import show
+
+    raise Stop(show(look(own_kubeconfig(kubeconfig), context, region or (), endpoint), output))
+
+
+@app.command(rich_help_panel=SETUP_PANEL)
 def init(
     context: Contexts,
     example: Annotated[
@@ -102,13 +148,16 @@ def init(
     region: RegionOption = "",
     namespaces: Namespaces = False,
     hold_replicas: HoldReplicas = None,
+    yes: Yes = False,
+    dry_run: DryRun = False,
     kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
 ) -> None:
     """Create a fleet's first policy files and join these clusters.
 
-    `init` asks no questions: where possible, it reads settings such as provider and region from the clusters.
+    Lists the service account, roles and admission policies that it creates in each cluster, and asks first on a terminal.
+    To look without creating anything, use `assess`.
     """
     from failover.cli.membership.first_policies import init as make
     from failover.cli.membership.permissions import JoinOptions
@@ -118,6 +167,8 @@ def init(
         region=region,
         namespaces=namespaces,
         hold_replicas=hold_replicas,
+        yes=yes,
+        dry_run=dry_run,
         endpoint=endpoint,
     )
     make(local_place(state, policies), context, wanted, fleet=fleet, example=example)
@@ -137,13 +188,16 @@ def join(
     token_for: TokenForOption = "",
     namespaces: Namespaces = False,
     hold_replicas: HoldReplicas = None,
+    yes: Yes = False,
+    dry_run: DryRun = False,
     kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
 ) -> None:
     """Add clusters to the fleet.
 
-    Uses your own permissions to grant failover access to each cluster, and writes the clusters' policy.
+    Uses your own permissions to grant failover access to each cluster, and writes the clusters' policy. Lists the objects
+    that it creates, and asks first on a terminal.
     """
     from failover.cli.membership.joining import join as join_all
     from failover.cli.membership.permissions import JoinOptions
@@ -162,6 +216,8 @@ def join(
         named_state=state is not None,
         namespaces=namespaces,
         hold_replicas=hold_replicas,
+        yes=yes,
+        dry_run=dry_run,
     )
     if rebuilt:
         from failover.cli.membership.rebuilt import take_back

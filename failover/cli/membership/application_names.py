@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from pydantic import ValidationError
 
@@ -22,6 +22,8 @@ class ProposedName:
 
     entry: Mapping[str, object]
     obstacle: str = ""
+    clusters: tuple[str, ...] = field(default=(), compare=False)
+    """The clusters that route it."""
 
 
 def propose_names(
@@ -39,6 +41,7 @@ def propose_names(
                 | _record_fields([clusters[one] for one in places])
                 | ({} if len(places) in (1, len(workloads)) else {"clusters": sorted(places)}),
                 obstacle=_obstacle(places, clusters, namespaces[host] - {name}),
+                clusters=tuple(places),
             )
             for host, places in sorted(_hosts(workloads, routes).items())
         ]

@@ -24,6 +24,22 @@ class ProposedWorkloads:
     ignored: list[str]
 
 
+def by_workload(clusters: Mapping[str, Collection[SurveyedWorkload]]) -> RunningWorkloads:
+    places: dict[WorkloadRef, dict[str, SurveyedWorkload]] = {}
+    for cluster, workloads in clusters.items():
+        for workload in workloads:
+            places.setdefault(workload.ref, {})[cluster] = workload
+    return {ref: places[ref] for ref in sorted(places, key=str)}
+
+
+def by_cluster(workloads: RunningWorkloads) -> dict[str, list[SurveyedWorkload]]:
+    clusters: dict[str, list[SurveyedWorkload]] = {}
+    for places in workloads.values():
+        for cluster, workload in places.items():
+            clusters.setdefault(cluster, []).append(workload)
+    return clusters
+
+
 def split_workloads(found: RunningWorkloads) -> tuple[dict[str, RunningWorkloads], dict[WorkloadRef, str]]:
     """The workloads that several clusters have, by namespace, and those that must stay where they are, with the reasons.
 
@@ -92,4 +108,4 @@ def _runs_in_each(ref: WorkloadRef, places: Collection[SurveyedWorkload]) -> boo
     """Whether each cluster has a copy of its own, such as a cache: one replica, or a StatefulSet of the same size."""
     counts = {one.replicas for one in places}
     same = counts == {1} or (ref.object_kind == "StatefulSet" and len(counts) == 1 and counts != {0})
-    return same and not any(one.autoscaled for one in places)
+    return same and len(places) > 1 and not any(one.autoscaled for one in places)

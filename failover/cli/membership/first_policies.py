@@ -6,31 +6,36 @@ Settings that cannot be detected are written as commented lines with an explanat
 import asyncio
 import re
 import socket
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from failover.cli import exit_codes, render
 from failover.cli.advice import with_targets
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.membership.application_names import ProposedName, propose_names
-from failover.cli.membership.application_probe import ProposedProbe, Routes, RunningByCluster, propose_probes
+from failover.cli.membership.application_probe import ProposedProbe, Routes, propose_probes
 from failover.cli.membership.application_workloads import (
     ProposedWorkloads,
     RunningWorkloads,
+    by_cluster,
+    by_workload,
     propose_workloads,
     split_workloads,
 )
 from failover.cli.membership.context_names import cluster_name_of
-from failover.cli.membership.joining import join
+from failover.cli.membership.fleet_state import FleetState
+from failover.cli.membership.joining import join, preview_joins
 from failover.cli.membership.permissions import JoinOptions
+from failover.cli.membership.preview import ObjectsByCluster, needs_preview, review
 from failover.controller.clock import SystemClock
 from failover.kube.joining.owner import OwnedCluster, owners_config
 from failover.kube.joining.routes import IngressRoute, read_routes
-from failover.kube.joining.shared_ingress import SharedIngress, shared_ingress
+from failover.kube.joining.shared_ingress import SharedIngress, own_ingresses, read_ingress
 from failover.kube.joining.survey import SurveyedWorkload, survey
 from failover.model.errors import TargetError
 from failover.model.policy import ClusterEntry, WorkloadRef
@@ -124,17 +129,16 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
             "each cluster needs its own address: write `--endpoint service/NAMESPACE/NAME`, or omit the option "
             "and run `failover join CONTEXT --endpoint ADDRESS` for each cluster afterwards",
         )
-    folder.mkdir(parents=True, exist_ok=True)
     name = fleet or re.sub(r"[^a-z0-9]+", "-", socket.gethostname().lower()).strip("-")[:40] or "fleet"
-    (folder / "fleet.yaml").write_text(FLEET.format(name=flow_yaml(name)), encoding="utf-8")
+    if not wanted.endpoint:
+        wanted = replace(wanted, endpoints=_endpoints(contexts, wanted))
+    if needs_preview(wanted):
+        review(place, _preview(place, contexts, wanted, name, example), wanted)
+    wanted = replace(wanted, yes=True)
+    folder.mkdir(parents=True, exist_ok=True)
     try:
-        if example:
-            _write_example(folder, example)
-        join(
-            place,
-            contexts,
-            wanted if wanted.endpoint else replace(wanted, endpoints=_endpoints(contexts, wanted)),
-        )
+        _write_fleet(folder, name, example)
+        join(place, contexts, wanted)
     except Stop:
         if not list(folder.glob("cluster-*.yaml")):  # nothing was set up: the next attempt begins anew
             for file in (folder / "fleet.yaml", folder / f"{example}.yaml", folder / example / "nginx.yaml"):
@@ -142,14 +146,19 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
             if example and (folder / example).is_dir():
                 (folder / example).rmdir()
         raise
-    running, routes = _survey(contexts, wanted)
-    applications, left_out = split_workloads(running)
-    applications.pop(example, None)
+    try:
+        applications, left_out, routes = _survey(contexts, wanted, example)
+    except TargetError as error:
+        sentence = (
+            f"the clusters have joined, but no Application file was generated: {error}; "
+            "to write one by hand, see docs/reference/policy.md"
+        )
+        raise Stop(exit_codes.ERROR, sentence) from None
     clusters = {str(one.name): one for one in load(folder).policy.fleet.clusters}
     found, names = _write_applications(folder, applications, left_out, routes, clusters)
     if found:
         join(
-            place, contexts, replace(wanted, endpoint="", hold_replicas=None, quiet=True)
+            place, contexts, replace(wanted, endpoint="", endpoints={}, hold_replicas=None, quiet=True)
         )  # it grants what these applications need
     render.line(
         "\n"
@@ -171,19 +180,41 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
     _print_left_out(left_out)
 
 
-def _write_example(folder: Path, name: str) -> None:
-    (folder / name).mkdir(exist_ok=True)
-    (folder / f"{name}.yaml").write_text(EXAMPLE.format(name=flow_yaml(name), folder=name), encoding="utf-8")
-    (folder / name / "nginx.yaml").write_text(NGINX.format(name=flow_yaml(name)), encoding="utf-8")
+def _preview(
+    place: Place, contexts: list[str], wanted: JoinOptions, fleet: str, example: str
+) -> ObjectsByCluster:
+    """The objects that `init` would write. The permissions depend on the policy, so that is drafted in a temporary folder."""
+    with TemporaryDirectory(prefix="failover-") as temporary:
+        folder, drafts = Path(temporary), dict[Path, str]()
+        drafted, no_fleet = replace(place, policies=folder), FleetState(store=place)
+        _write_fleet(folder, fleet, example)
+        # An application may name any cluster, so all of them must be in the policy first.
+        clusters = preview_joins(drafted, contexts, wanted, no_fleet, drafts)
+        for file, text in drafts.items():
+            file.write_text(text, encoding="utf-8")
+        applications, left_out, _ = _survey(contexts, wanted, example)
+        for name, workloads in applications.items():
+            text = application_text(name, propose_workloads(name, workloads, left_out, clusters))
+            _application_file(folder, name).write_text(text, encoding="utf-8")
+        return preview_joins(drafted, contexts, replace(wanted, endpoint="", endpoints={}), no_fleet, {})
+
+
+def _write_fleet(folder: Path, fleet: str, example: str) -> None:
+    (folder / "fleet.yaml").write_text(FLEET.format(name=flow_yaml(fleet)), encoding="utf-8")
+    if example:
+        name = flow_yaml(example)
+        (folder / example).mkdir(exist_ok=True)
+        (folder / f"{example}.yaml").write_text(EXAMPLE.format(name=name, folder=example), encoding="utf-8")
+        (folder / example / "nginx.yaml").write_text(NGINX.format(name=name), encoding="utf-8")
 
 
 def _endpoints(contexts: list[str], wanted: JoinOptions) -> dict[str, str]:
-    """The endpoint of each context whose routes leave no doubt. An address that several clusters report is no cluster's own."""
+    """The endpoint of each context whose routes leave no doubt."""
 
     async def look(context: str) -> SharedIngress | None:
         cluster = OwnedCluster(owners_config(wanted.kubeconfig, context), SystemClock())
         try:
-            return shared_ingress(await read_routes(cluster), await cluster.items("/api/v1/services") or ())
+            return await read_ingress(cluster, await read_routes(cluster))
         finally:
             await cluster.close()
 
@@ -192,16 +223,13 @@ def _endpoints(contexts: list[str], wanted: JoinOptions) -> dict[str, str]:
         with suppress(TargetError, ValueError):  # `join` says what is wrong with this cluster
             if ingress := asyncio.run(look(context)):
                 found[context] = ingress
-    uses = Counter(address for one in found.values() for address in one.addresses)
-    return {
-        context: one.endpoint
-        for context, one in found.items()
-        if all(uses[address] == 1 for address in one.addresses)
-    }
+    return {context: ingress.endpoint for context, ingress in own_ingresses(found).items()}
 
 
-def _survey(contexts: list[str], wanted: JoinOptions) -> tuple[RunningWorkloads, Routes]:
-    """The workloads of these clusters, and each cluster's routes. Raises Stop."""
+def _survey(
+    contexts: list[str], wanted: JoinOptions, example: str
+) -> tuple[dict[str, RunningWorkloads], dict[WorkloadRef, str], Routes]:
+    """The applications of these clusters, the workloads that are left out, and each cluster's routes. Raises TargetError."""
 
     async def look(context: str) -> tuple[list[SurveyedWorkload], list[IngressRoute]]:
         cluster = OwnedCluster(owners_config(wanted.kubeconfig, context), SystemClock())
@@ -210,20 +238,12 @@ def _survey(contexts: list[str], wanted: JoinOptions) -> tuple[RunningWorkloads,
         finally:
             await cluster.close()
 
-    places: dict[WorkloadRef, dict[str, SurveyedWorkload]] = defaultdict(dict)
-    routes: dict[str, list[IngressRoute]] = {}
-    for context in contexts:
-        try:
-            running, routes[cluster_name_of(context)] = asyncio.run(look(context))
-            for one in running:
-                places[one.ref][cluster_name_of(context)] = one
-        except TargetError as error:
-            sentence = (
-                f"the clusters have joined, but no Application file was generated: {error}; "
-                "to write one by hand, see docs/reference/policy.md"
-            )
-            raise Stop(exit_codes.ERROR, sentence) from None
-    return {ref: places[ref] for ref in sorted(places, key=str)}, routes
+    surveyed = {cluster_name_of(context): asyncio.run(look(context)) for context in contexts}
+    applications, left_out = split_workloads(
+        by_workload({cluster: workloads for cluster, (workloads, _) in surveyed.items()})
+    )
+    applications.pop(example, None)
+    return applications, left_out, {cluster: routes for cluster, (_, routes) in surveyed.items()}
 
 
 def _write_applications(
@@ -234,25 +254,18 @@ def _write_applications(
     clusters: Mapping[str, ClusterEntry],
 ) -> tuple[dict[str, ProposedProbe], dict[str, list[ProposedName]]]:
     """Write an application for each namespace. Returns the probe and the DNS names that were proposed for each."""
-    by_cluster = {name: _by_cluster(workloads) for name, workloads in applications.items()}
-    probes, names = (
-        asyncio.run(propose_probes(by_cluster, routes)),
-        propose_names(by_cluster, routes, clusters),
-    )
+    running = {name: by_cluster(workloads) for name, workloads in applications.items()}
+    probes, names = asyncio.run(propose_probes(running, routes)), propose_names(running, routes, clusters)
     for name, workloads in applications.items():
-        file = folder / f"{name}.yaml"
-        file = folder / f"application-{name}.yaml" if file.exists() else file
+        file = _application_file(folder, name)
         text = application_text(name, propose_workloads(name, workloads, left_out, clusters))
         file.write_text(text + dns_text(names[name]) + probe_text(probes[name]), encoding="utf-8")
     return probes, names
 
 
-def _by_cluster(workloads: RunningWorkloads) -> RunningByCluster:
-    found: dict[str, list[SurveyedWorkload]] = defaultdict(list)
-    for places in workloads.values():
-        for cluster, one in places.items():
-            found[cluster].append(one)
-    return found
+def _application_file(folder: Path, name: str) -> Path:
+    file = folder / f"{name}.yaml"
+    return folder / f"application-{name}.yaml" if file.exists() else file
 
 
 def probe_text(proposal: ProposedProbe) -> str:

@@ -57,7 +57,8 @@ async def start_holds(member: JoiningCluster, spec: dict[str, Any], result: Load
 
 async def _prove(member: JoiningCluster, access: ClusterAccess) -> None:
     """Uses the controller's credentials if the user lacks the permission, as after an administrator has applied the manifest."""
-    cluster, clock = member.cluster, member.cluster.clock
+    cluster: OwnedCluster = member.cluster
+    clock = cluster.clock
     if await cluster.read(FENCE_PATH) is None:
         cluster = OwnedCluster(read_config(member.name, access), clock)
     try:

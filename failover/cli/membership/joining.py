@@ -7,7 +7,7 @@ answer probes. A witness is a cluster that runs a controller but no applications
 import asyncio
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -30,20 +30,30 @@ from failover.cli.membership.files import (
 from failover.cli.membership.fleet_state import FleetState, read_fleet_state
 from failover.cli.membership.holds import choose_holds, start_holds
 from failover.cli.membership.install_command import install_suggestion
-from failover.cli.membership.permissions import JoiningCluster, JoinOptions, grant_permissions, provide_token
+from failover.cli.membership.permissions import (
+    JoiningCluster,
+    JoinOptions,
+    grant_permissions,
+    provide_token,
+    uses_token_secret,
+)
+from failover.cli.membership.preview import ObjectsByCluster, needs_preview, print_written, review
 from failover.cli.membership.probe import connection_probe, is_generated_probe, request_probe, run_probe
-from failover.cli.membership.witnesses import witnesses_set
+from failover.cli.membership.witnesses import texts_with_witnesses, witnesses_set
 from failover.controller.clock import SystemClock
 from failover.kube.capacity.growth import Growth, as_quantities, find_growth
 from failover.kube.connection.files import load as load_kubeconfig
 from failover.kube.connection.responses import MissingPermission
 from failover.kube.joining.owner import (
+    TOKEN_SECRET,
     NodeLocation,
-    OwnedCluster,
     ServiceEndpoint,
     owners_config,
 )
+from failover.kube.joining.recording import RecordingCluster
+from failover.kube.joining.responder import responder_objects
 from failover.kube.joining.survey import ingress_services
+from failover.kube.joining.tokens import SECRET_PATH
 from failover.model.errors import LocalFault, PolicyError, TargetError
 from failover.model.ids import ClusterName
 from failover.model.observation import Outcome, ProbeResult
@@ -59,7 +69,7 @@ OWN_MACHINES = "own-machines"
 
 
 def join(place: Place, contexts: list[str], wanted: JoinOptions) -> None:
-    """Join the clusters one at a time. Raises Stop at the first failure."""
+    """Join the clusters one at a time, after asking on a terminal. Raises Stop at the first failure."""
     if place.policies.is_file():
         raise Stop(
             exit_codes.USAGE,
@@ -83,6 +93,8 @@ def join(place: Place, contexts: list[str], wanted: JoinOptions) -> None:
         again=again,
         named_state=wanted.named_state,
     )
+    if needs_preview(wanted):
+        review(place, preview_joins(place, contexts, wanted, fleet, {}), wanted)
     known = dict(fleet.identities)
     for context in contexts:
         name = wanted.name or cluster_name_of(context)
@@ -101,13 +113,51 @@ def join_one(
     place: Place, context: str, wanted: JoinOptions, fleet: FleetState, known: Mapping[str, str]
 ) -> str:
     """Join the cluster as `wanted.name`, and return its identity. `known`: the members' identities. Raises Stop."""
-    name = wanted.name
+    with _failures_explained(context):
+        member = _member(place, context, wanted, fleet, drafts=None)
+        try:
+            joined = asyncio.run(_join(member, known))
+        finally:
+            print_written(member.name, member.cluster.written.values())
+    if not wanted.quiet:
+        _print_join_result(member, joined)
+    return joined.found.uid
+
+
+def preview_joins(
+    place: Place, contexts: Sequence[str], wanted: JoinOptions, fleet: FleetState, drafts: dict[Path, str]
+) -> ObjectsByCluster:
+    """The objects that joining would write. Changes no cluster, and puts policy files into `drafts`. Raises Stop."""
+    known, planned = {} if wanted.rebuilt else dict(fleet.identities), {}
+    for context in contexts:
+        name = wanted.name or cluster_name_of(context)
+        with _failures_explained(context):
+            member = _member(place, context, replace(wanted, name=name), fleet, drafts)
+            known[name] = asyncio.run(_preview(member, known))
+        planned[name] = list(member.cluster.written.values())
+    return planned
+
+
+def _member(
+    place: Place, context: str, wanted: JoinOptions, fleet: FleetState, drafts: dict[Path, str] | None
+) -> JoiningCluster:
+    config = replace(owners_config(wanted.kubeconfig, context), name=wanted.name)
+    cluster = RecordingCluster(config, SystemClock(), dry_run=drafts is not None)
+    return JoiningCluster(
+        place=place,
+        context=context,
+        name=wanted.name,
+        wanted=wanted,
+        cluster=cluster,
+        fleet=fleet,
+        drafts=drafts,
+    )
+
+
+@contextmanager
+def _failures_explained(context: str) -> Iterator[None]:
     try:
-        cluster = OwnedCluster(replace(owners_config(wanted.kubeconfig, context), name=name), SystemClock())
-        member = JoiningCluster(
-            place=place, context=context, name=name, wanted=wanted, cluster=cluster, fleet=fleet
-        )
-        joined = asyncio.run(_join(member, known))
+        yield
     except MissingPermission as error:
         raise Stop(
             exit_codes.ERROR,
@@ -117,15 +167,12 @@ def join_one(
         ) from None
     except (TargetError, ValueError) as error:
         raise Stop(exit_codes.ERROR, f"{context} cannot join: {error}") from None
-    if not wanted.quiet:
-        _print_join_result(member, joined)
-    return joined.found.uid
 
 
-def _policy(place: Place) -> Policy | None:
+def _policy(place: Place, drafts: Mapping[Path, str] | None = None) -> Policy | None:
     """Load the policy, or return None if it is invalid, for example before the first cluster joins."""
     try:
-        return load(place.policies, elsewhere=True, vantages_follow=True).policy
+        return load(place.policies, elsewhere=True, vantages_follow=True, drafts=drafts).policy
     except PolicyError:
         return None
 
@@ -145,27 +192,19 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
     """Set up one cluster."""
     cluster, wanted, name = member.cluster, member.wanted, member.name
     try:
-        found = await cluster.look()
-        _check_identity(member, found, known)
-        way_in = await resolve_endpoint(cluster, wanted.endpoints.get(member.context, wanted.endpoint))
-        file = member.place.policies / f"cluster-{name}.yaml"
-        if wanted.responder and way_in is None and "endpoint" not in _read_spec(file):
-            raise LocalFault(
-                "--responder requires the address at which clients reach the cluster; add --endpoint"
-            )
+        found, way_in, document = await _inspect(member, known)
+        file = member.policy_file
         responder, refused = None, None
         try:
             responder = await ensure_responder(cluster) if wanted.responder else None
         except MissingPermission as error:
             refused = error
         before = file.read_bytes() if file.exists() else None
-        document = _document(file, name, _with_own_datacenter(member, found), wanted, member.kubeconfig)
-        _set_endpoint(document["spec"], way_in, responder)
-        await choose_holds(member, document["spec"])
+        set_endpoint(document["spec"], way_in, responder)
         growth = await find_growth(cluster)
         with ExitStack() as undoing:
             if wanted.witness:
-                undoing.enter_context(_as_witness(member))
+                undoing.enter_context(witnesses_set(*_with_witness(member)))
             result = await _write_with_best_probe(member, file, document, way_in, growth)
             try:
                 await grant_permissions(member, found, result, refused)
@@ -188,8 +227,47 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
     )
 
 
-def _as_witness(member: JoiningCluster) -> AbstractContextManager[None]:
-    """Add the cluster to the witnesses. Raises LocalFault if it has objects managed by failover, and PolicyError."""
+async def _preview(member: JoiningCluster, known: Mapping[str, str]) -> str:
+    """Take the steps of `_join` that write objects, with a client that only notes them. Returns the cluster's identity."""
+    cluster, wanted = member.cluster, member.wanted
+    assert cluster.dry_run
+    assert member.drafts is not None
+    try:
+        found, way_in, document = await _inspect(member, known)
+        set_endpoint(document["spec"], way_in, None)
+        if wanted.witness:
+            texts = texts_with_witnesses(*_with_witness(member))
+            member.drafts.update({Path(file): text for file, text in texts.items()})
+        result = await _write_with_best_probe(member, member.policy_file, document, way_in, None)
+        await grant_permissions(member, found, result, None)
+        for responder_object in responder_objects() if wanted.responder else ():
+            await cluster.apply(responder_object)
+        if uses_token_secret(member) and not await cluster.read(SECRET_PATH):
+            await cluster.apply(TOKEN_SECRET)
+    finally:
+        await cluster.close()
+    return found.uid
+
+
+async def _inspect(
+    member: JoiningCluster, known: Mapping[str, str]
+) -> tuple[NodeLocation, ServiceEndpoint | None, dict[str, Any]]:
+    """Read the cluster's location and endpoint, and begin its document. Changes nothing."""
+    cluster, wanted, file = member.cluster, member.wanted, member.policy_file
+    found = await cluster.look()
+    _check_identity(member, found, known)
+    way_in = await resolve_endpoint(cluster, wanted.endpoints.get(member.context, wanted.endpoint))
+    if wanted.responder and way_in is None and "endpoint" not in _read_spec(file):
+        raise LocalFault(
+            "--responder requires the address at which clients reach the cluster; add --endpoint"
+        )
+    document = _document(file, member.name, _with_own_datacenter(member, found), wanted, member.kubeconfig)
+    await choose_holds(member, document["spec"])
+    return found, way_in, document
+
+
+def _with_witness(member: JoiningCluster) -> tuple[LoadResult, tuple[str, ...]]:
+    """The policy, and its witnesses with this cluster. Raises LocalFault if it has objects managed by failover, and PolicyError."""
     name = ClusterName(member.name)
     if held := [one.application for one in member.fleet.deployed.held(name)]:
         raise LocalFault(
@@ -197,13 +275,13 @@ def _as_witness(member: JoiningCluster) -> AbstractContextManager[None]:
             f"objects of {join_abbreviated(held)}. Remove the cluster from the `placement` of "
             "those applications, then run `failover prune`"
         )
-    before = load(member.place.policies, elsewhere=True, vantages_follow=True)
+    before = load(member.place.policies, elsewhere=True, vantages_follow=True, drafts=member.drafts)
     if placed := [one.name for one in before.policy.applications if name in one.clusters]:
         member.news.append(
             "A witness cluster hosts no applications, so this cluster leaves the placement of "
             f"{join_abbreviated(placed)}. Their workloads in this cluster keep running, but are no longer monitored."
         )
-    return witnesses_set(before, (*before.policy.fleet.witnesses, name))
+    return before, (*before.policy.fleet.witnesses, name)
 
 
 def _check_identity(member: JoiningCluster, found: NodeLocation, known: Mapping[str, str]) -> None:
@@ -259,7 +337,7 @@ def _document(
 ) -> dict[str, Any]:
     """The new Cluster document. Fields that a person wrote stay, unless an option overrides them."""
     said = _read_spec(file)
-    region = wanted.region or said.get("region") or _as_name(found.region)
+    region = wanted.region or said.get("region") or as_name(found.region)
     if not region:
         why = (
             "you may not read the cluster's nodes, whose labels might show"
@@ -268,9 +346,9 @@ def _document(
         )
         raise LocalFault(f"{why} its region; add --region NAME")
     spec: dict[str, Any] = {
-        "provider": wanted.provider or said.get("provider") or _as_name(found.provider) or OWN_MACHINES,
+        "provider": wanted.provider or said.get("provider") or as_name(found.provider) or OWN_MACHINES,
         "region": region,
-        "datacenter": wanted.datacenter or said.get("datacenter") or _as_name(found.datacenter) or region,
+        "datacenter": wanted.datacenter or said.get("datacenter") or as_name(found.datacenter) or region,
         "access": {"kubeconfig": str(kubeconfig)},
         "fence": "policy",
         **{key: value for key, value in said.items() if key not in ("provider", "region", "datacenter")},
@@ -283,7 +361,7 @@ def _document(
     }
 
 
-def _set_endpoint(
+def set_endpoint(
     spec: dict[str, Any], way_in: ServiceEndpoint | None, responder: ServiceEndpoint | None
 ) -> None:
     """Set the endpoint and the probe in a cluster's `spec`. Probes go to the responder, if there is one."""
@@ -323,8 +401,8 @@ async def _write_with_best_probe(
 
 def _with_own_datacenter(member: JoiningCluster, found: NodeLocation) -> NodeLocation:
     """Prefix the datacenter with its region if another region has the same zone name, such as `nova`."""
-    policy, zone = _policy(member.place), _as_name(found.datacenter)
-    region = member.wanted.region or _as_name(found.region)
+    policy, zone = _policy(member.place, member.drafts), as_name(found.datacenter)
+    region = member.wanted.region or as_name(found.region)
     if policy and any(one.datacenter == zone and one.region != region for one in policy.fleet.clusters):
         return replace(found, datacenter=f"{region}-{zone}")
     return found
@@ -336,7 +414,7 @@ def _read_spec(file: Path) -> dict[str, Any]:
     return dict(document.get("spec") or {})
 
 
-def _as_name(text: str) -> str:
+def as_name(text: str) -> str:
     return re.sub(r"[^a-z0-9.-]+", "-", text.lower()).strip("-.")[:63]
 
 
@@ -346,7 +424,10 @@ def _write_and_reload(
     """Write the document if it changed, and reload the policies. If they are invalid, restore the file and raise Stop."""
     before = file.read_bytes() if file.exists() else None
     old = (before or b"").decode("utf-8")
-    if (text := document_text(old, document, growth)) != old:
+    text = document_text(old, document, growth)
+    if member.drafts is not None:
+        member.drafts[file] = text
+    elif text != old:
         write_atomically(file, text)
     pushed = member.fleet.pushed
     try:
@@ -355,9 +436,11 @@ def _write_and_reload(
             vantages_follow=True,
             elsewhere=member.fleet.store.is_pushed,
             manifests_before=pushed.manifests if pushed else None,
+            drafts=member.drafts,
         )
     except PolicyError as error:
-        restore(file, before)
+        if member.drafts is None:
+            restore(file, before)
         raise Stop(
             exit_codes.ERROR,
             f"the policies would be invalid with this cluster:\n{error}\n"

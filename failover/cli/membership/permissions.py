@@ -25,12 +25,12 @@ from failover.kube.connection.kubeconfig import read_config
 from failover.kube.connection.responses import MissingPermission
 from failover.kube.joining.owner import (
     NodeLocation,
-    OwnedCluster,
     administrator_manifest,
     annotated_rbac_objects,
     kubeconfig_of,
     permissions_digest,
 )
+from failover.kube.joining.recording import RecordingCluster
 from failover.kube.joining.responder import responder_objects
 from failover.kube.joining.tokens import is_refused, lifetime_s, make_token
 from failover.kube.permissions.access import describe_permissions
@@ -78,23 +78,30 @@ class JoinOptions:
     hold_replicas: bool | None = None
     named_state: bool = False
     quiet: bool = False
+    yes: bool = False
+    dry_run: bool = False
 
 
 @dataclass(slots=True, kw_only=True)
 class JoiningCluster:
-    """A cluster that is joining. `news`: messages to show to the user."""
+    """A cluster that is joining. `news`: messages to show to the user. `drafts`: the policy files that a preview would write."""
 
     place: Place
     context: str
     name: str
     wanted: JoinOptions
-    cluster: OwnedCluster
+    cluster: RecordingCluster
     fleet: FleetState
     news: list[str] = field(default_factory=list)
+    drafts: dict[Path, str] | None = None
 
     @property
     def kubeconfig(self) -> Path:
         return kubeconfig_folder(self.place) / f"{self.name}.yaml"
+
+    @property
+    def policy_file(self) -> Path:
+        return self.place.policies / f"cluster-{self.name}.yaml"
 
     def joined_elsewhere(self, policy: Policy) -> bool:
         """Whether another machine holds the controller's kubeconfig for this cluster."""
@@ -239,11 +246,23 @@ async def provide_token(member: JoiningCluster, found: NodeLocation, policy: Pol
     await _renew_token(member, found.uid)
 
 
+def uses_token_secret(member: JoiningCluster) -> bool:
+    """Whether the controller's token is the lasting one of a Secret, and neither one that expires nor a credential plugin's."""
+    user = _controllers_user(member)
+    expires = member.wanted.token_for_s is not None or lifetime_s(str(user.get("token", ""))) is not None
+    return not expires and "exec" not in user
+
+
+def _controllers_user(member: JoiningCluster) -> dict[str, Any]:
+    """The credentials in the controller's kubeconfig; empty if there is none."""
+    with suppress(OSError, yaml.YAMLError, LookupError, TypeError, ValueError):
+        return dict(yaml.safe_load(member.kubeconfig.read_bytes())["users"][0]["user"])
+    return {}
+
+
 async def _replace_kubeconfig(member: JoiningCluster, uid: str) -> None:
     """Point the kubeconfig at the rebuilt cluster. A token keeps its lifetime, and a credential plugin stays."""
-    user: dict[str, Any] = {}
-    with suppress(OSError, yaml.YAMLError, LookupError, TypeError, ValueError):
-        user = dict(yaml.safe_load(member.kubeconfig.read_bytes())["users"][0]["user"])
+    user = _controllers_user(member)
     if "exec" in user and member.wanted.token_for_s is None:
         document = yaml.safe_load(kubeconfig_of(member.cluster.config, "", uid, member.context))
         document["users"][0]["user"] = user

@@ -26,8 +26,9 @@ from failover.cli.membership.files import kubeconfig_folder, read_join_notes
 from failover.cli.membership.fleet_state import FleetState, read_fleet_state
 from failover.cli.membership.handover import push_cluster_fields, send_kubeconfig
 from failover.cli.membership.install_command import install_suggestion
-from failover.cli.membership.joining import join_one
+from failover.cli.membership.joining import join_one, preview_joins
 from failover.cli.membership.permissions import JoinOptions
+from failover.cli.membership.preview import needs_preview, review
 from failover.cli.run_plan import plan_only
 from failover.controller.clock import SystemClock
 from failover.kube.connection import files as kubeconfigs
@@ -65,6 +66,10 @@ def take_back(place: Place, contexts: Sequence[str], wanted: JoinOptions) -> Non
     active = fleet.pushed.policy if fleet.pushed and name in fleet.pushed.policy.fleet.region_of else policy
     uid, dropped = asyncio.run(_inspect(context, wanted, active.fleet.cluster(name)))
     _refuse_another_cluster(fleet, active, name, context, uid)
+    if needs_preview(wanted):
+        was_joined = (place.policies / f"cluster-{name}.yaml").exists()
+        render.paragraph(f"Context {context} leads to the cluster that takes the place of {name}.")
+        review(place, preview_joins(place, [context], wanted, fleet, {}) if was_joined else {}, wanted)
     if (installed and not fleet.pushed) or (fleet.store.remote and not fleet.was_read):
         # A restore needs the cluster joined. Its endpoint waits, because DNS may still hold the old one.
         _join(place, context, replace(wanted, endpoint="", responder=False), fleet)
@@ -188,7 +193,7 @@ def _join(place: Place, context: str, wanted: JoinOptions, fleet: FleetState) ->
     plain = JoinOptions(
         kubeconfig=wanted.kubeconfig, name=wanted.name, rebuilt=True, named_state=wanted.named_state
     )
-    if wanted != plain:
+    if replace(wanted, yes=False) != plain:
         raise Stop(exit_codes.USAGE, f"{by_hand} Then run this command with only --rebuilt.")
     render.paragraph(by_hand)
     return False

@@ -7,13 +7,18 @@ from failover.cli.membership.field_edits import set_field, write_texts
 from failover.policy import LoadResult
 
 
-@contextmanager
-def witnesses_set(before: LoadResult, names: Iterable[str]) -> Iterator[None]:
-    """Writes the list into the Fleet's file. An error in the block puts the file back."""
+def texts_with_witnesses(before: LoadResult, names: Iterable[str]) -> dict[str, str]:
+    """The new text of the Fleet's file, by its path; empty if the list is already so."""
     fleet, texts, wanted = before.policy.fleet, dict(before.texts), sorted(set(names))
     if wanted != list(fleet.witnesses):
         set_field(texts, "Fleet", fleet.name, "witnesses", wanted)
-    changed = {file: text for file, text in texts.items() if text != before.texts[file]}
+    return {file: text for file, text in texts.items() if text != before.texts[file]}
+
+
+@contextmanager
+def witnesses_set(before: LoadResult, names: Iterable[str]) -> Iterator[None]:
+    """Writes the list into the Fleet's file. An error in the block puts the file back."""
+    changed = texts_with_witnesses(before, names)
     write_texts(changed)
     try:
         yield

@@ -158,6 +158,8 @@ class OwnedCluster:
         self.transport = Transport(config, clock)
         self.reader = Reader(self.transport)
         self.discovery = KindDiscovery(self.transport)
+        self.forbidden_lists: set[str] = set()
+        """The paths for which `items` has returned None."""
         self._nodes: list[dict[str, Any]] | None = None
 
     async def uid(self) -> str:
@@ -198,6 +200,7 @@ class OwnedCluster:
         except NotFound:
             return []
         except MissingPermission:
+            self.forbidden_lists.add(path)
             return None
         return found
 
@@ -221,14 +224,18 @@ class OwnedCluster:
             }
         await self.apply(service)
 
-    async def apply(self, item: Mapping[str, Any]) -> None:
-        """Create or change an object, even if another manager wrote it."""
+    async def path_of(self, item: Mapping[str, Any]) -> str:
+        """The API path of an object. Raises Unavailable if the cluster does not serve its kind."""
         group, metadata = item["apiVersion"].rpartition("/")[0], item["metadata"]
         resource = await self.discovery.preferred(group, item["kind"])
         if resource is None:
             sentence = f"{self.config.name} does not know the kind {item['kind']} of {item['apiVersion']}"
             raise Unavailable(sentence, target=self.config.name)
-        path = f"{resource.list_path(metadata.get('namespace', ''))}/{metadata['name']}?fieldManager={MANAGER}&force=true"
+        return f"{resource.list_path(metadata.get('namespace', ''))}/{metadata['name']}"
+
+    async def apply(self, item: Mapping[str, Any]) -> None:
+        """Create or change an object, even if another manager wrote it."""
+        path = f"{await self.path_of(item)}?fieldManager={MANAGER}&force=true"
         try:
             await self.transport.send("PATCH", path, item, content_type=APPLY)
         except Rejected as error:
