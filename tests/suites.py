@@ -95,6 +95,7 @@ LABS = (
     "crashpoints/",
     "dashboard/test_browser.py",
     "databases/test_aurora_under_the_controller.py",
+    "docs/test_pages.py::test_first_look",
     "docs/test_pages.py::test_region_lost_and_failback",
     "docs/test_pages.py::test_tutorial_and_readme",
     "docs/test_pages.py::test_what_is_looked_up",

@@ -162,6 +162,12 @@ def test_tutorial_and_readme(reader: Reader, request: pytest.FixtureRequest) -> 
     reader.follow("README.md", again=False, names=contexts, shows=shows)
 
 
+def test_first_look(reader: Reader) -> None:
+    contexts = {"east west central": "north-1 south-1 west-1"}
+    shows = {"failover assess east west central": r"(?s)Read 3 of 3 clusters.*If region/north is lost.*shop"}
+    reader.follow("docs/guides/first-look.md", names=contexts, shows=shows)
+
+
 def test_planned_drain(reader: Reader) -> None:
     reader.follow("runbooks/planned-drain.md")
     assert answers(reader.shop.lab, "shop") == AWAY

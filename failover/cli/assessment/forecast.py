@@ -98,7 +98,7 @@ def with_names(policy: Policy, names: Mapping[str, Sequence[ProposedName]]) -> P
         )
         return replace(application, dns=tuple(usable))
 
-    zone = Zone(name=ZONE, apex=".", provider="rfc2136", adopt=True)
+    zone = Zone(name=ZONE, apex=".", authoritative=(), adopt=True)
     return replace(policy, zones=(zone,), applications=tuple(map(published, policy.applications)))
 
 

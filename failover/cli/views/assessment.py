@@ -4,10 +4,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from failover.cli import exit_codes, render
+from failover.cli.views.survivability import ANSWERS, show_reserve
 from failover.model.text import counted, join_abbreviated
 
-ANSWERS = {"no": "NO", "unknown": "unknown", "person": "needs a person", "automatic": "automatic"}
-"""In the order in which they are printed."""
 Row = dict[str, Any]
 
 
@@ -41,7 +40,7 @@ def _show(look: Row, *, wide: bool) -> None:
         )
         for loss in look["losses"]:
             _show_loss(loss)
-        _show_reserve(look["reserve"], wide=wide)
+        show_reserve(look["reserve"], wide=wide)
     _show_findings("Missing:", look["missing"])
     _show_findings("Not known:", look["unknown"])
     render.line()
@@ -74,7 +73,7 @@ def _show_loss(loss: Row) -> None:
     render.line()
     render.paragraph(f"If {loss['domain']} is lost")
     alike: dict[tuple[str, str], list[str]] = {}
-    for row in sorted(loss["forecast"], key=lambda row: list(ANSWERS).index(row["answer"])):
+    for row in sorted(loss["forecast"], key=lambda row: list(ANSWERS).index(row["answer"]), reverse=True):
         alike.setdefault((row["answer"], row["why"]), []).append(row["application"])
     for (answer, why), names in alike.items():
         render.paragraph(f"{ANSWERS[answer]}: {', '.join(names)}", indent="  ")
@@ -84,10 +83,6 @@ def _show_loss(loss: Row) -> None:
         render.paragraph(f"unknown: whatever runs in {join_abbreviated(loss['unread'])}", indent="  ")
     elif not alike:
         render.paragraph("no application runs there", indent="  ")
-
-
-def _show_reserve(reserve: Sequence[Row], *, wide: bool) -> None:
-    render.line()
 
 
 def _show_findings(heading: str, findings: Sequence[Row]) -> None:
