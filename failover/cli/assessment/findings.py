@@ -65,8 +65,9 @@ def missing_parts(look: FirstLook) -> Iterator[LookFinding]:
             "reach it. Automation moves nothing to a cluster without one. If it is a LoadBalancer Service, add "
             "`--endpoint service/NAMESPACE/NAME`.",
         )
+    has_regions = len({cluster.domain for cluster in look.clusters}) > 1
     for application in look.applications:
-        yield from _missing_copies(look, application)
+        yield from _missing_copies(look, application) if has_regions else ()
         yield from _obstacles(look, application)
     yield from _missing_capacity(look)
 
@@ -109,19 +110,23 @@ def _missing_copies(look: FirstLook, application: str) -> Iterator[LookFinding]:
 
 
 def _obstacles(look: FirstLook, application: str) -> Iterator[LookFinding]:
-    writers: dict[str, None] = {}
-    for cluster in by_cluster(look.applications[application]):
-        writers |= {
-            state.ref.name: None for state in look.states(application, cluster) if state.single_writer
-        }
-        if stalled := look.stalled(application, cluster):
-            sentence = f"{application} has no ready replica of {join_abbreviated(stalled)} in {cluster}."
-            yield LookFinding(code="not-ready", sentence=sentence)
-    if writers:
+    homes = by_cluster(look.applications[application])
+    states = [state for cluster in homes for state in look.states(application, cluster)]
+    if stalled := {cluster: names for cluster in homes if (names := look.stalled(application, cluster))}:
+        names = sorted({name for names in stalled.values() for name in names})
+        sentence = f"{application} has workloads without a ready replica in {join_abbreviated(stalled)}: {join_abbreviated(names)}."
+        yield LookFinding(code="not-ready", sentence=sentence)
+    if not look.names[application] and any(state.addresses for state in states):
+        yield LookFinding(
+            code="no-dns-name",
+            sentence=f"{application} has a load balancer of its own, but no Ingress or HTTPRoute shows the name that its "
+            "clients use. After `init`, add that name to the application's `dns`.",
+        )
+    if writers := sorted({state.ref.name for state in states if state.single_writer}):
         yield LookFinding(
             code="single-writer",
             sentence=f"{application} keeps state in {join_abbreviated(writers)} (a StatefulSet, or a volume that one node "
-            "writes). failover copies no data, so the other regions need a copy of their own.",
+            "writes). Automation never moves such a workload, and failover copies no data.",
         )
     reachable = {cluster.name for cluster in look.clusters if cluster.ingress}
     for name in look.names[application]:
@@ -166,14 +171,15 @@ def unknowns(look: FirstLook) -> Iterator[LookFinding]:
         yield LookFinding(code="left-out", sentence=sentence)
     dns = "DNS: where your names point, whether failover can change them, and how long clients cache them."
     if nameless := [application for application, names in look.names.items() if not names]:
-        dns += f" No Ingress or HTTPRoute names a host for {join_abbreviated(nameless)}."
+        dns += f" No name was found for {join_abbreviated(nameless)}, so their answers cover only replicas."
     yield LookFinding(code="dns", sentence=dns)
     yield LookFinding(
         code="health", sentence="Health: no request was sent, so each endpoint is assumed to serve."
     )
-    yield LookFinding(
-        code="load", sentence="Real load: capacity is counted by the pods' requests, not by traffic."
-    )
+    load = "Real load: capacity is counted by the pods' requests, not by traffic."
+    if any(outcome["capacity_lost"] for outcome in look.forecast.row["outcomes"]):
+        load += " A workload with one replica in each cluster gets no more after a loss."
+    yield LookFinding(code="load", sentence=load)
     yield LookFinding(
         code="data",
         sentence="Data: whether your databases, volumes and queues have a current copy in another region.",
