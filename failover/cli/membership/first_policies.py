@@ -31,7 +31,7 @@ from failover.cli.membership.context_names import cluster_name_of
 from failover.cli.membership.fleet_state import FleetState
 from failover.cli.membership.joining import join, preview_joins
 from failover.cli.membership.permissions import JoinOptions
-from failover.cli.membership.preview import ObjectsByCluster, needs_preview, review
+from failover.cli.membership.preview import WrittenByCluster, needs_preview, review
 from failover.controller.clock import SystemClock
 from failover.kube.joining.owner import OwnedCluster, owners_config
 from failover.kube.joining.routes import IngressRoute, read_routes
@@ -182,7 +182,7 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
 
 def _preview(
     place: Place, contexts: list[str], wanted: JoinOptions, fleet: str, example: str
-) -> ObjectsByCluster:
+) -> WrittenByCluster:
     """The objects that `init` would write. The permissions depend on the policy, so that is drafted in a temporary folder."""
     with TemporaryDirectory(prefix="failover-") as temporary:
         folder, drafts = Path(temporary), dict[Path, str]()

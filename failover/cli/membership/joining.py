@@ -37,7 +37,7 @@ from failover.cli.membership.permissions import (
     provide_token,
     uses_token_secret,
 )
-from failover.cli.membership.preview import ObjectsByCluster, needs_preview, print_written, review
+from failover.cli.membership.preview import WrittenByCluster, needs_preview, print_written, review
 from failover.cli.membership.probe import connection_probe, is_generated_probe, request_probe, run_probe
 from failover.cli.membership.witnesses import texts_with_witnesses, witnesses_set
 from failover.controller.clock import SystemClock
@@ -126,7 +126,7 @@ def join_one(
 
 def preview_joins(
     place: Place, contexts: Sequence[str], wanted: JoinOptions, fleet: FleetState, drafts: dict[Path, str]
-) -> ObjectsByCluster:
+) -> WrittenByCluster:
     """The objects that joining would write. Changes no cluster, and puts policy files into `drafts`. Raises Stop."""
     known, planned = {} if wanted.rebuilt else dict(fleet.identities), {}
     for context in contexts:

@@ -10,7 +10,7 @@ from failover.cli.membership.permissions import JoinOptions
 from failover.cli.run_plan import confirm, has_terminal
 from failover.kube.joining.recording import WriteAction, WrittenObject
 
-ObjectsByCluster = Mapping[str, Collection[WrittenObject]]
+WrittenByCluster = Mapping[str, Collection[WrittenObject]]
 
 
 def needs_preview(wanted: JoinOptions) -> bool:
@@ -18,7 +18,7 @@ def needs_preview(wanted: JoinOptions) -> bool:
     return wanted.dry_run or (not wanted.yes and has_terminal())
 
 
-def review(place: Place, planned: ObjectsByCluster, wanted: JoinOptions) -> None:
+def review(place: Place, planned: WrittenByCluster, wanted: JoinOptions) -> None:
     """Show the plan, and return once a person has confirmed it. Raises Stop, also after a dry run."""
     alike: dict[tuple[WrittenObject, ...], list[str]] = {}
     for cluster, objects in planned.items():
