@@ -18,6 +18,10 @@ RUN_ELSEWHERE = {
         "failover drill list",
         "failover drill report last",
     ),
+    "It needs a lab with a drill. tests/cli/test_drills.py types it.": (
+        "failover report --fleet",
+        "failover report --fleet --since 2026-07-01 --until 2026-10-01 -o html > q3.html",
+    ),
     "It needs notifiers. tests/notifiers/test_lab.py types it.": ("failover notify test",),
     "It never ends. tests/dashboard runs it.": ("failover dashboard --state /var/lib/failover",),
     "It needs a state directory of its own. tests/remote/test_pushing.py runs it.": (
@@ -30,6 +34,12 @@ RUN_ELSEWHERE = {
             "etcd://east.example.net:2379,west.example.net:2379,south.example.net:2379/failover --store-ca etcd-ca.pem "
             "--store-cert east.pem --store-key east.key --listen 0.0.0.0:7443 --tls-cert tls.crt --tls-key tls.key"
         ),
+    ),
+    "tests/real/test_first_look.py types it, on real clusters.": (
+        "failover assess east west central --region east=us-east-1 --region west=us-west-2 --region central=us-east-2",
+        "failover assess east west central -o json",
+        "kubectl create clusterrole failover-assess --verb=list --resource=nodes",
+        "kubectl create clusterrolebinding failover-assess --clusterrole=failover-assess --user=alice",
     ),
     "tests/gitops types it, beside Argo CD and Flux.": ("failover init east west --hold-replicas",),
     "tests/install types it on real nodes, with Traefik as the ingress controller.": (
