@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import field
+from fractions import Fraction
 from math import inf
 
 from failover.forecast.outcome import Obstacle
@@ -17,6 +18,12 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import last_resorts
 
 KNOWN_LOADS = (LoadSource.POLICY, LoadSource.REQUESTS)
+ROUNDING = Fraction(9, 8)
+"""Replicas come whole: of nine in two clusters, four bear this multiple of their usual load."""
+PLANNED_PEAK = Fraction(6, 5)
+"""Under routing by location, the planner sizes each cluster for this multiple in the worst case, that all moved clients come to it."""
+STATED_LOAD_TRUSTED = Fraction(3, 4)
+"""A stated load may be a quarter too low, so a prediction above this share may really be an overload."""
 
 
 @value_type
@@ -25,6 +32,7 @@ class ClientsAfter:
 
     percents: Mapping[ClusterName, int] = field(default_factory=dict)
     load_percent: int | None = None
+    load_assumed: bool = False
     obstacles: tuple[Obstacle, ...] = ()
     doubt: str = ""
 
@@ -47,6 +55,9 @@ def clients_after(
     changed = outlook.clients.after(zip(part.record_zones, part.records, strict=False))
     shares = changed.shares(outlook.baseline)
     obstacles = tuple(_misdirected(fleet, application, shares, lost))
+    if outlook.clients.known and not changed.known:
+        sentence = f"a DNS name of {application.name} would have nothing left but records that failover does not probe"
+        obstacles += (Obstacle(application=application.name, sentence=sentence, certain=False),)
     if not changed.known or not shares.keys().isdisjoint(lost):
         return ClientsAfter(obstacles=obstacles)
     planned = {(row.cluster, row.workload): row.after for row in part.placements if row.after > row.before}
@@ -65,13 +76,20 @@ def clients_after(
         obstacles += (Obstacle(application=application.name, sentence=load, certain=True),)
     elif busiest.overloaded and source is not LoadSource.ASSUMED:
         doubt = f"at worst, {load}"
-    elif source is LoadSource.ASSUMED and any(
-        cluster.overloaded for cluster in outlook.cautious.with_shares(shares, ready).clusters.values()
+    elif busiest.load > (PLANNED_PEAK if changed.by_location else ROUNDING) * max(
+        (one.load or 0 for one in outlook.now().clusters.values()), default=0
     ):
-        doubt = f"by an assumed load, {load}: state the application's `load`"
+        # No replica bears this much today, so only the figure for its load says whether it can.
+        if source is LoadSource.ASSUMED:
+            doubt = (
+                f"by an assumed load, {load}, more than any cluster gets now: state the application's `load`"
+            )
+        elif source is LoadSource.POLICY and busiest.load > STATED_LOAD_TRUSTED:
+            doubt = f"by the stated `load`, {load}, which leaves no margin for an error in that figure"
     return ClientsAfter(
         percents=percents,
         load_percent=None if busiest.load == inf else round(100 * busiest.load),
+        load_assumed=source is LoadSource.ASSUMED,
         obstacles=obstacles,
         doubt=doubt,
     )
