@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 
 from failover.forecast import replicas
 from failover.forecast.clients import ClientsAfter, clients_after, has_clients_in
-from failover.forecast.dry_run import DryRun, refusals_of
-from failover.forecast.outcome import Answer, ApplicationForecast, Obstacle, ReplicaShortfall
-from failover.forecast.people import SINGLE_WRITER, Wait, WaitCause, commands_for, waits_of
+from failover.forecast.dry_run import LossDryRun, refusals_of
+from failover.forecast.outcome import ApplicationForecast, ForecastAnswer, Obstacle, ReplicaShortfall
+from failover.forecast.people import SINGLE_WRITER, WaitForPerson, WhyWaiting, commands_for, waits_of
 from failover.forecast.recovery import recovery_of
 from failover.model.ids import ApplicationName, ClusterName, Domain
 from failover.model.plan import ApplicationPlan
@@ -38,7 +38,7 @@ class Findings:
 
     application: Application
     part: ApplicationPlan
-    waits: list[Wait] = field(default_factory=list)
+    waits: list[WaitForPerson] = field(default_factory=list)
     writers: list[LostWriter] = field(default_factory=list)
     unplaced: Counter[WorkloadRef] = field(default_factory=Counter)
     shed: Counter[WorkloadRef] = field(default_factory=Counter)
@@ -65,17 +65,17 @@ class Findings:
 
     @property
     def is_refused(self) -> bool:
-        return any(wait.cause is not WaitCause.CHOICE for wait in self.waits)
+        return any(wait.cause is not WhyWaiting.CHOICE for wait in self.waits)
 
     @property
     def is_refused_by_outage(self) -> bool:
         return (
-            self.is_refused and not self.fails and all(one.cause is not WaitCause.RULE for one in self.waits)
+            self.is_refused and not self.fails and all(one.cause is not WhyWaiting.RULE for one in self.waits)
         )
 
 
 def findings_of(
-    fleet: FleetView, policy: Policy, run: DryRun, writers: Sequence[LostWriter]
+    fleet: FleetView, policy: Policy, run: LossDryRun, writers: Sequence[LostWriter]
 ) -> dict[ApplicationName, Findings]:
     """Reads the plans. The result has every application of the policy, and `is_touched` tells which of them matter."""
     automatic, by_hand = (
@@ -109,8 +109,8 @@ def findings_of(
     return findings
 
 
-def is_touched(fleet: FleetView, own: Findings, run: DryRun) -> bool:
-    """Whether the application has replicas, clients or a database's writer in the lost clusters, or is in doubt for another reason."""
+def is_touched(fleet: FleetView, own: Findings, run: LossDryRun) -> bool:
+    """Whether the application has replicas, clients or a database's writer in the lost clusters, or has an obstacle."""
     part = own.part
     if part.lost or part.capacity_lost or part.records or any(refusals_of(part)):
         return True
@@ -123,7 +123,7 @@ def _read_part(
     fleet: FleetView,
     policy: Policy,
     own: Findings,
-    run: DryRun,
+    run: LossDryRun,
     shed_to: Mapping[tuple[ClusterName, WorkloadRef], int],
 ) -> None:
     """Notes what even a person's plan leaves undone, and where it leaves the clients."""
@@ -150,14 +150,14 @@ def _note_single_writers(fleet: FleetView, own: Findings) -> None:
     own.waiting = sum(added[workload.ref] for workload in singles)
     if singles and all(wait.code != SINGLE_WRITER for wait in own.waits):  # an earlier refusal hides this one
         sentence = f"{singles[0].ref} must never run twice, so only a person moves it"
-        own.waits.append(Wait(code=SINGLE_WRITER, cause=WaitCause.RULE, sentence=sentence))
+        own.waits.append(WaitForPerson(code=SINGLE_WRITER, cause=WhyWaiting.RULE, sentence=sentence))
     for workload in singles:
         if has_local_data(fleet, workload):
             sentence = f"{workload.ref} could start elsewhere only with empty volumes or old data"
             own.obstacles.append(Obstacle(application=own.application.name, sentence=sentence, certain=True))
 
 
-def _note_unread_clusters(fleet: FleetView, run: DryRun, findings: Sequence[Findings]) -> None:
+def _note_unread_clusters(fleet: FleetView, run: LossDryRun, findings: Sequence[Findings]) -> None:
     """A lost cluster without a recent inventory may run more than is known. A remaining one may have the capacity that lacks."""
     used = {cluster for application in fleet.policy.applications for cluster in application.clusters}
     lost = frozenset(cluster for cluster in run.lost & used if not fleet.fresh(cluster))
@@ -184,7 +184,7 @@ def _may_be_harmed(
 
 
 def answer_for(
-    own: Findings, policy: Policy, run: DryRun, domains: Sequence[Domain], pods_s: float | None
+    own: Findings, policy: Policy, run: LossDryRun, domains: Sequence[Domain], pods_s: float | None
 ) -> ApplicationForecast:
     """The worst finding decides. An answer that is not `automatic` names every reason of its kind."""
     unknown = [obstacle.sentence for obstacle in own.obstacles] + own.doubts
@@ -193,13 +193,13 @@ def answer_for(
     waits = [wait.sentence for wait in own.waits]
     recovery_s = None
     if own.fails:
-        answer, reasons = Answer.NO, list(_failures(own))
+        answer, reasons = ForecastAnswer.NO, list(_failures(own))
     elif unknown:
-        answer, reasons = Answer.UNKNOWN, unknown + waits
+        answer, reasons = ForecastAnswer.UNKNOWN, unknown + waits
     elif waits:
-        answer, reasons = Answer.PERSON, waits + own.caveats
+        answer, reasons = ForecastAnswer.PERSON, waits + own.caveats
     else:
-        answer, reasons = Answer.AUTOMATIC, own.caveats
+        answer, reasons = ForecastAnswer.AUTOMATIC, own.caveats
         recovery = recovery_of(
             policy, own.application, run.lost, pods_s=pods_s, loses_writer=bool(own.writers)
         )

@@ -30,7 +30,7 @@ UNCHECKED = ServiceHealth(state=ServiceState.UNVERIFIED, sentence="")
 
 
 @value_type
-class DryRun:
+class LossDryRun:
     """What would be done about the loss of the clusters `lost`. Both plans have passed the guards, and neither can run.
 
     `stops`: the refusals of automation's whole run. `undetected`: lost clusters whose loss is never confirmed. `by_hand`: the
@@ -83,7 +83,7 @@ def dry_run(
     domain: Domain,
     lost: frozenset[ClusterName],
     blind: BlindVantages,
-) -> DryRun:
+) -> LossDryRun:
     """Runs that are under way do not count, because the answer to a loss goes before them."""
     policy, sources = situation.policy, tuple(sorted(lost))
     judgement = judgement_after(snapshot, policy, lost, blind)
@@ -110,7 +110,7 @@ def dry_run(
             request, run_kind=RunKind.EVACUATION, by_person=True, overrides=REASONABLE_OVERRIDES
         )
         by_hand = with_overridden(_checked_plan(assumed, situation, request, PERSON), situation, actor=PERSON)
-    return DryRun(
+    return LossDryRun(
         lost=lost,
         automatic=automatic,
         stops=stops,

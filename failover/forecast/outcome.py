@@ -12,7 +12,7 @@ from failover.model.values import value_type
 from failover.planner.databases.surviving import LostWriter
 
 
-class Answer(StrEnum):
+class ForecastAnswer(StrEnum):
     """Whether an application is served again after a loss. The best answer comes first."""
 
     AUTOMATIC = "automatic"
@@ -22,7 +22,7 @@ class Answer(StrEnum):
 
     @property
     def rank(self) -> int:
-        return list(Answer).index(self)
+        return list(ForecastAnswer).index(self)
 
 
 @value_type
@@ -54,7 +54,7 @@ class ApplicationForecast:
     """
 
     application: ApplicationName
-    answer: Answer
+    answer: ForecastAnswer
     why: str = ""
     commands: tuple[str, ...] = ()
     recovery_s: float | None = None
@@ -125,10 +125,10 @@ class LossOutcome:
         return None if self.unseen or self.names else True
 
     @property
-    def answer(self) -> Answer:
+    def answer(self) -> ForecastAnswer:
         """The worst answer of its applications."""
         answers = (forecast.answer for forecast in self.forecasts)
-        return max(answers, key=lambda answer: answer.rank, default=Answer.AUTOMATIC)
+        return max(answers, key=lambda answer: answer.rank, default=ForecastAnswer.AUTOMATIC)
 
 
 @value_type

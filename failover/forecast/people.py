@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 
 from failover.execution.runs.next_command import command_line, override_options
-from failover.forecast.dry_run import DryRun, refusals_of
+from failover.forecast.dry_run import LossDryRun, refusals_of
 from failover.model.endpoints import has_endpoint
 from failover.model.ids import Domain
 from failover.model.plan import ApplicationPlan, RunKind
@@ -18,9 +18,10 @@ CHOICES = ("mode", "shed", "paused", "doubt", "journal")
 """Rules that follow from a mode or a pause, or from trouble that has a page of its own."""
 OUTAGE_LIMITS = ("frozen", "regions-at-once", "rate", "overloaded", "retry-later", "others-alive")
 SINGLE_WRITER = "single-writer"
+APPROVE = "failover approve"
 
 
-class WaitCause(Enum):
+class WhyWaiting(Enum):
     """Only a `CHOICE` misses no `survives` objective. An `OUTAGE` misses it until another region is back."""
 
     CHOICE = auto()
@@ -29,23 +30,23 @@ class WaitCause(Enum):
 
 
 @value_type
-class Wait:
+class WaitForPerson:
     """One reason to wait for a person. `evacuates`: it ends with `failover evacuate`, after the `commands`."""
 
     code: str
-    cause: WaitCause
+    cause: WhyWaiting
     sentence: str
     commands: tuple[str, ...] = ()
     evacuates: bool = True
 
 
 def waits_of(
-    run: DryRun,
+    run: LossDryRun,
     policy: Policy,
     application: Application,
     parts: tuple[ApplicationPlan, ApplicationPlan],
     writers: Sequence[LostWriter],
-) -> list[Wait]:
+) -> list[WaitForPerson]:
     """`parts`: the application's share of automation's plan and of the person's. What both plans refuse is no wait."""
     automatic, by_hand = parts
     lasting = {refusal.code for refusal in refusals_of(by_hand)}
@@ -63,12 +64,12 @@ def waits_of(
         move = moves.get(writer.database)
         if not writer.automatic and writer.copy is not None:
             is_planned = move is not None and move.way is not None
-            command = "failover approve" if is_planned else move.command if move else ""
+            command = APPROVE if is_planned else move.command if move else ""
             commands = (command or f"failover database status {writer.database}",)
             waits.append(
-                Wait(
+                WaitForPerson(
                     code="no-writer",
-                    cause=WaitCause.RULE,
+                    cause=WhyWaiting.RULE,
                     sentence=writer.sentence,
                     commands=commands,
                     evacuates=False,
@@ -77,18 +78,18 @@ def waits_of(
     if application.mode is Mode.APPROVE and all(
         not one.evacuates or one.code == SINGLE_WRITER for one in waits
     ):
-        approval = Wait(
+        approval = WaitForPerson(
             code="mode",
-            cause=WaitCause.CHOICE,
+            cause=WhyWaiting.CHOICE,
             sentence="in mode `approve`, the plan waits for approval",
-            commands=("failover approve",),
+            commands=(APPROVE,),
             evacuates=False,
         )
         waits.insert(0, approval)
     return waits
 
 
-def _unnoticed(run: DryRun, policy: Policy, application: Application) -> Iterator[Wait]:
+def _unnoticed(run: LossDryRun, policy: Policy, application: Application) -> Iterator[WaitForPerson]:
     """The ways in which no controller would begin to act."""
     fleet = policy.fleet
     remaining = {entry.region for entry in fleet.clusters if entry.name not in run.lost}
@@ -96,11 +97,11 @@ def _unnoticed(run: DryRun, policy: Policy, application: Application) -> Iterato
     gone = [one for one in controllers if one.region in fleet.regions() and one.region not in remaining]
     if gone and len(gone) == len(controllers):
         sentence = "every controller would be lost too, so run the command on a machine with the policy and its credentials"
-        yield Wait(code="no-controller", cause=WaitCause.RULE, sentence=sentence)
+        yield WaitForPerson(code="no-controller", cause=WhyWaiting.RULE, sentence=sentence)
     elif 2 * len(gone) > len(controllers):
-        yield Wait(
+        yield WaitForPerson(
             code="no-controller",
-            cause=WaitCause.RULE,
+            cause=WhyWaiting.RULE,
             sentence=f"{len(gone)} of {len(controllers)} controllers would be lost too, and their store has no quorum then",
             commands=("failover store detach",),
         )
@@ -111,11 +112,11 @@ def _unnoticed(run: DryRun, policy: Policy, application: Application) -> Iterato
             if unprobed
             else "too few vantages would remain to confirm the loss"
         )
-        yield Wait(code="undetected", cause=WaitCause.RULE, sentence=sentence)
+        yield WaitForPerson(code="undetected", cause=WhyWaiting.RULE, sentence=sentence)
 
 
-def _wait_for(run: DryRun, policy: Policy, refusal: Refusal) -> Wait:
-    code, sentence, cause = refusal.code, refusal.sentence, WaitCause.RULE
+def _wait_for(run: LossDryRun, policy: Policy, refusal: Refusal) -> WaitForPerson:
+    code, sentence, cause = refusal.code, refusal.sentence, WhyWaiting.RULE
     regions = len({policy.fleet.region_of[cluster] for cluster in run.lost})
     if code == "frozen" and regions > policy.correlated_limit:
         sentence = (
@@ -125,17 +126,21 @@ def _wait_for(run: DryRun, policy: Policy, refusal: Refusal) -> Wait:
     elif code == "regions-at-once" and regions > policy.guards.regions_at_once:
         sentence = f"{regions} regions would be lost, and `regionsAtOnce` is {policy.guards.regions_at_once}"
     elif code in OUTAGE_LIMITS:
-        cause = WaitCause.OUTAGE
+        cause = WhyWaiting.OUTAGE
     elif code in CHOICES:
-        cause = WaitCause.CHOICE
-    return Wait(code=code, cause=cause, sentence=sentence, commands=("failover resume",) * (code == "doubt"))
+        cause = WhyWaiting.CHOICE
+    return WaitForPerson(
+        code=code, cause=cause, sentence=sentence, commands=("failover resume",) * (code == "doubt")
+    )
 
 
-def commands_for(run: DryRun, domains: Sequence[Domain], waits: Sequence[Wait]) -> tuple[str, ...]:
+def commands_for(
+    run: LossDryRun, domains: Sequence[Domain], waits: Sequence[WaitForPerson]
+) -> tuple[str, ...]:
     """The commands in the order in which they are typed. An evacuation moves all applications that are still there."""
     before = [command for wait in waits if wait.evacuates for command in wait.commands]
     own = [command for wait in waits if not wait.evacuates for command in wait.commands]
-    approvals = [command for command in own if command == "failover approve"]
+    approvals = [command for command in own if command == APPROVE]
     evacuations = []
     if any(wait.evacuates for wait in waits):
         codes = {"regions-at-once", *(wait.code for wait in waits)}

@@ -11,7 +11,7 @@ from failover.model.values import value_type
 
 
 @value_type
-class Recovery:
+class PredictedRecovery:
     """`pods_s`: None if no start was ever measured. `promotion_s`: the wait before a standby database is promoted."""
 
     detection_s: float
@@ -38,13 +38,13 @@ def recovery_of(
     *,
     pods_s: float | None,
     loses_writer: bool,
-) -> Recovery:
+) -> PredictedRecovery:
     """The recovery after the loss of these clusters, by the region that takes longest to confirm."""
     regions = {policy.fleet.region_of[cluster] for cluster in lost}
     confirmed_s = max((predicted_detection_s(policy.fleet, region) for region in regions), default=0.0)
     used = {use.database for use in application.databases} if loses_writer else ()
     waits = (one.after_s for one in policy.databases if one.name in used and one.promote is Promote.UNFENCED)
-    return Recovery(
+    return PredictedRecovery(
         detection_s=reaction_s(policy, application, confirmed_s),
         pods_s=pods_s,
         promotion_s=max(waits, default=0.0),

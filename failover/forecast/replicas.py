@@ -3,7 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 
-from failover.forecast.dry_run import DryRun
+from failover.forecast.dry_run import LossDryRun
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, OnShortage, Policy, TrafficOrder, WorkloadRef
@@ -58,7 +58,7 @@ def shed_replicas(made: Plan, borrower: ApplicationName) -> Counter[tuple[Applic
     return +shed
 
 
-def placed_by_prescaling(run: DryRun, policy: Policy) -> dict[ApplicationName, ApplicationPlan]:
+def placed_by_prescaling(run: LossDryRun, policy: Policy) -> dict[ApplicationName, ApplicationPlan]:
     """The applications whose small replicas fit beside those of higher tiers before anything is shed, each with that plan.
 
     A run that sheds writes off the free fragments of a cluster's nodes. Pre-scaling uses them, or else the next run.
@@ -75,7 +75,7 @@ def placed_by_prescaling(run: DryRun, policy: Policy) -> dict[ApplicationName, A
     }
 
 
-def after_suspension(run: DryRun, policy: Policy, part: ApplicationPlan) -> ApplicationPlan:
+def after_suspension(run: LossDryRun, policy: Policy, part: ApplicationPlan) -> ApplicationPlan:
     """The part as it ends if the application has adaptive traffic, and a cluster without replicas takes some over.
 
     The pre-scaling for the suspension comes first, and fills only clusters that are in DNS. The empty one gets the rest. For
@@ -115,7 +115,7 @@ def capacity_taken(fleet: FleetView, parts: Iterable[ApplicationPlan]) -> dict[C
     return {cluster: Resources.of(amounts) for cluster, amounts in taken.items()}
 
 
-def capacity_needed(fleet: FleetView, policy: Policy, run: DryRun) -> dict[ClusterName, Resources]:
+def capacity_needed(fleet: FleetView, policy: Policy, run: LossDryRun) -> dict[ClusterName, Resources]:
     """What each cluster must have free. If the replicas do not fit, the loss is planned again as if nodes were added at will."""
     parts = run.by_hand.applications
     if any(part.unplaced or part.sheds or is_refused_for_capacity(part) for part in parts):

@@ -11,7 +11,7 @@ from types import MappingProxyType
 from failover.execution.guards.guard_context import GuardContext
 from failover.forecast import replicas
 from failover.forecast.answers import Findings, answer_for, findings_of, is_touched
-from failover.forecast.dry_run import DryRun, dry_run, situation_of
+from failover.forecast.dry_run import LossDryRun, dry_run, situation_of
 from failover.forecast.outcome import IdleWorkload, LossOutcome, Obstacle, Survivability, objective_covers
 from failover.forecast.people import SINGLE_WRITER
 from failover.forecast.provider_apis import api_outage_risks, provider_notes
@@ -33,22 +33,22 @@ from failover.planner.placement.eligibility import last_resorts, target_refusals
 from failover.planner.placement.plan_capacity import usable_capacity
 from failover.planner.planning import combined_domain
 
-Loss = tuple[Domain, ...]
+LostDomains = tuple[Domain, ...]
 """The domains that fail at once."""
 BATCH_WORKLOADS = 200
 """A batch plans about this many workloads, summed over its losses."""
 
 
-def losses_of(policy: Policy, domains: Sequence[Domain] = (), *, pairs: bool = False) -> list[Loss]:
+def losses_of(policy: Policy, domains: Sequence[Domain] = (), *, pairs: bool = False) -> list[LostDomains]:
     """The loss of each of these domains, by default all. `pairs`: also of every two domains of one kind."""
     domains = domains or tuple(policy.fleet.domains())
     both = (two for two in combinations(domains, 2) if two[0].kind is two[1].kind) if pairs else ()
     return [*((domain,) for domain in domains), *both]
 
 
-def batches_of(policy: Policy, losses: Sequence[Loss]) -> list[list[Loss]]:
+def batches_of(policy: Policy, losses: Sequence[LostDomains]) -> list[list[LostDomains]]:
     """Divides the losses, so that each batch takes a short time. Losses of the same clusters stay together."""
-    alike: dict[frozenset[ClusterName], list[Loss]] = {}
+    alike: dict[frozenset[ClusterName], list[LostDomains]] = {}
     for loss in losses:
         alike.setdefault(_clusters_of(policy, loss), []).append(loss)
     workloads = sum(len(application.workloads) for application in policy.applications)
@@ -57,14 +57,14 @@ def batches_of(policy: Policy, losses: Sequence[Loss]) -> list[list[Loss]]:
     return [[loss for group in groups[start : start + size] for loss in group] for start in starts]
 
 
-def _clusters_of(policy: Policy, loss: Loss) -> frozenset[ClusterName]:
+def _clusters_of(policy: Policy, loss: LostDomains) -> frozenset[ClusterName]:
     return frozenset(entry.name for domain in loss for entry in policy.fleet.clusters_in(domain))
 
 
 def survivability(
     snapshot: Snapshot,
     policy: Policy,
-    losses: Sequence[Domain | Loss] = (),
+    losses: Sequence[Domain | LostDomains] = (),
     *,
     situation: GuardContext | None = None,
     controllers: Sequence[LiveControllerState] = (),
@@ -129,9 +129,9 @@ class Forecaster:
         self._snapshot, self._policy, self._controllers, self._pods_s = snapshot, policy, controllers, pods_s
         self._situation = situation_of(snapshot, policy, situation)
         self._takeovers, self._risks = Takeovers(fleet, self.targets, unlisted), scheduling_risks(fleet)
-        self._runs: dict[frozenset[ClusterName], DryRun] = {}
+        self._runs: dict[frozenset[ClusterName], LossDryRun] = {}
 
-    def outcome(self, domains: Loss) -> LossOutcome:
+    def outcome(self, domains: LostDomains) -> LossOutcome:
         fleet, domain = self.fleet, combined_domain(domains)
         lost = _clusters_of(self._policy, domains)
         if lost not in self._runs:
@@ -168,7 +168,7 @@ class Forecaster:
             unproven=tuple(one.sentence for one in takeovers if one.risk.answer is TakeoverAnswer.UNPROVEN),
         )
 
-    def _totals(self, domains: Loss, run: DryRun, touched: Sequence[Findings]) -> LossOutcome:
+    def _totals(self, domains: LostDomains, run: LossDryRun, touched: Sequence[Findings]) -> LossOutcome:
         fleet = self.fleet
         free = {
             name: free for name, free in self.free.items() if name not in run.lost and not self.targets[name]

@@ -10,7 +10,7 @@ from failover.cli.views.survivability import show
 from failover.controller.status.placement import survives_row
 from failover.controller.status.survivability import survivability_row
 from failover.forecast import Survivability, batches_of, losses_of, situation_of, survivability
-from failover.forecast.outcome import Answer, ApplicationForecast
+from failover.forecast.outcome import ApplicationForecast, ForecastAnswer
 from failover.model.guard_settings import GuardSettings
 from failover.model.ids import Domain, DomainKind, ProviderName, VantageName
 from failover.model.policy import DataProbe, Mode, OnShortage, VantageEntry
@@ -61,13 +61,13 @@ def screen(result: Survivability, capsys: pytest.CaptureFixture[str], rto: Any =
 def test_what_automation_does_alone_has_a_time_and_a_load() -> None:
     answer, _ = forecast(shop(load=StatedLoad(utilisation=0.5)), pods_s={"shop": 30.0})
     unmeasured, _ = forecast(shop())
-    assert (answer.answer, answer.commands, answer.load_percent) == (Answer.AUTOMATIC, (), 50)
+    assert (answer.answer, answer.commands, answer.load_percent) == (ForecastAnswer.AUTOMATIC, (), 50)
     assert answer.recovery_s == pytest.approx((unmeasured.recovery_s or 0) + 30)
 
 
 def test_a_freeze_needs_a_person_and_misses_the_objective(capsys: pytest.CaptureFixture[str]) -> None:
     answer, result = forecast(two_providers(), ALPHA)
-    assert (answer.answer, answer.recovery_s) == (Answer.PERSON, None)
+    assert (answer.answer, answer.recovery_s) == (ForecastAnswer.PERSON, None)
     assert answer.commands == ("failover evacuate provider/alpha --override regions-at-once",)
     code, text = screen(result, capsys)
     assert code == 3
@@ -80,7 +80,7 @@ def test_both_limits_must_allow_two_regions() -> None:
     world.guards = GuardSettings(correlated_limit=2)
     assert "`regionsAtOnce` is 1" in forecast(world, ALPHA)[0].why
     world.guards = GuardSettings(correlated_limit=2, regions_at_once=2)
-    assert forecast(world, ALPHA)[0].answer is Answer.AUTOMATIC
+    assert forecast(world, ALPHA)[0].answer is ForecastAnswer.AUTOMATIC
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_the_mode_alone_misses_no_objective(
     mode: Mode, command: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     answer, result = forecast(shop(mode=mode))
-    assert (answer.answer, answer.commands, answer.recovery_s) == (Answer.PERSON, (command,), None)
+    assert (answer.answer, answer.commands, answer.recovery_s) == (ForecastAnswer.PERSON, (command,), None)
     rto = {
         "application": "shop",
         "rto_s": 60,
@@ -110,14 +110,14 @@ def test_a_pause_needs_a_person_and_misses_no_objective() -> None:
     world = shop()
     paused = replace(situation_of(world.snapshot, world.policy), paused="paused by ada")
     answer, result = forecast(world, situation=paused)
-    assert (answer.answer, answer.why, result.broken) == (Answer.PERSON, "paused by ada", ())
+    assert (answer.answer, answer.why, result.broken) == (ForecastAnswer.PERSON, "paused by ada", ())
 
 
 def test_a_second_loss_needs_a_person_and_sends_no_second_page() -> None:
     world = shop(on_shortage=OnShortage.PARTIAL)
     world.finished(world.lose("north")).judge("north", VerdictKind.DOWN, confirmed=True)
     answer, result = forecast(world)
-    assert (answer.answer, "2 regions would be out of service" in answer.why) == (Answer.PERSON, True)
+    assert (answer.answer, "2 regions would be out of service" in answer.why) == (ForecastAnswer.PERSON, True)
     assert not survivability_row(result)["holds"]
     assert (survives_row((WALL, result), ()) or {})["broken"] == []
 
@@ -126,7 +126,7 @@ def test_a_loss_without_an_endpoint_is_never_noticed() -> None:
     world = shop(dns=())
     world.entries = [replace(one, ipv4=(), ipv6=(), hostname="") for one in world.entries]
     answer, result = forecast(world)
-    assert (answer.answer, result.outcomes[0].survives) == (Answer.PERSON, False)
+    assert (answer.answer, result.outcomes[0].survives) == (ForecastAnswer.PERSON, False)
     assert "no `endpoint` for west" in answer.why
 
 
@@ -135,19 +135,19 @@ def test_the_only_controller_cannot_answer_the_loss_of_its_region() -> None:
     outside = tuple(VantageEntry(name=VantageName(name)) for name in "ab")
     world.vantages = (VantageEntry(name=VantageName("control"), region="west", controller=True), *outside)
     assert "every controller would be lost" in forecast(world)[0].why
-    assert forecast(world, domain("east"))[0].answer is Answer.AUTOMATIC
+    assert forecast(world, domain("east"))[0].answer is ForecastAnswer.AUTOMATIC
 
 
 def test_a_single_writer_moves_by_command_unless_its_data_stays_behind() -> None:
     world = with_ledger()
     answer, _ = forecast(world)
     assert (answer.answer, answer.commands) == (
-        Answer.PERSON,
+        ForecastAnswer.PERSON,
         ("failover evacuate region/west --override single-writer",),
     )
     world.hold("west", state(ref(), 6), state(ref("db", "StatefulSet"), 1, claim_templates=True))
     answer, _ = forecast(world)
-    assert (answer.answer, answer.commands) == (Answer.NO, ())
+    assert (answer.answer, answer.commands) == (ForecastAnswer.NO, ())
     assert "empty volumes" in answer.why
 
 
@@ -155,15 +155,15 @@ def test_survivors_that_would_be_overloaded_are_no_yes() -> None:
     """East may not grow, and gets half of the clients with a third of the replicas."""
     limited = (workload(clusters=(*placed("east", high=6), *placed("north", "west"))),)
     stated, _ = forecast(shop(workloads=limited, load=StatedLoad(utilisation=0.8, collapses=False)))
-    assert (stated.answer, stated.load_percent) == (Answer.NO, 120)
+    assert (stated.answer, stated.load_percent) == (ForecastAnswer.NO, 120)
     assumed, result = forecast(shop(workloads=limited))
-    assert (assumed.answer, result.broken, result.unshown) == (Answer.UNKNOWN, (), ())
+    assert (assumed.answer, result.broken, result.unshown) == (ForecastAnswer.UNKNOWN, (), ())
     assert "state the application's `load`" in assumed.why
 
 
 def test_clients_without_a_managed_name_are_not_promised_a_move() -> None:
-    assert forecast(shop(dns=()))[0].answer is Answer.AUTOMATIC
-    assert forecast(shop(dns=(), data_probe=DataProbe(path="/")))[0].answer is Answer.UNKNOWN
+    assert forecast(shop(dns=()))[0].answer is ForecastAnswer.AUTOMATIC
+    assert forecast(shop(dns=(), data_probe=DataProbe(path="/")))[0].answer is ForecastAnswer.UNKNOWN
 
 
 def test_it_says_what_each_cluster_must_keep_free_even_if_it_does_not(

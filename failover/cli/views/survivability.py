@@ -201,7 +201,7 @@ def _warnings(result: Row) -> Iterator[tuple[str, str]]:
 
 
 def _objectives(result: Row, *, wide: bool) -> Iterator[str]:
-    """Yield the objectives that are missed or in doubt, and a last line if none is."""
+    """Yield the objectives that are missed or not known to be met, and a last line if none is."""
     for key, verb in (("broken", "would not survive"), ("unshown", "may not survive")):
         losses: dict[str, list[str]] = {}
         for objective in result[key]:

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
-from failover.forecast.outcome import Answer, LossOutcome, Survivability
+from failover.forecast.outcome import ForecastAnswer, LossOutcome, Survivability
 from failover.forecast.witnesses import needed_vantages, undetectable_losses
 from failover.model.codec import to_plain
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
@@ -61,7 +61,7 @@ def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> di
 
 def brief_outcome(row: Mapping[str, Any]) -> dict[str, Any]:
     """An outcome for the status, which must stay small. It keeps the worst answers."""
-    forecasts = sorted(row["forecast"], key=lambda forecast: -Answer(forecast["answer"]).rank)
+    forecasts = sorted(row["forecast"], key=lambda forecast: -ForecastAnswer(forecast["answer"]).rank)
     return {key: value for key, value in row.items() if key != "clients"} | {
         "forecast": forecasts[:FORECASTS_KEPT]
     }
@@ -99,14 +99,14 @@ def _rto_row(allowance: Allowance, found: Survivability) -> dict[str, Any]:
         (outcome.domains[0], forecast.answer)
         for outcome in _usual_losses(found)
         for forecast in outcome.forecasts
-        if forecast.application == name and (forecast.commands or forecast.answer is Answer.NO)
+        if forecast.application == name and (forecast.commands or forecast.answer is ForecastAnswer.NO)
     )
     loss, answer = next(stuck, (None, None))
     if loss is None:
         return {**allowance, "least_s": least_s}
     sentence = (
         f"{name} has an rto objective of {allowance['rto_s']:g} s, but no recovery time is predicted: "
-        f"{'it would not recover fully from' if answer is Answer.NO else 'it needs a person after'} the loss of {loss}. "
+        f"{'it would not recover fully from' if answer is ForecastAnswer.NO else 'it needs a person after'} the loss of {loss}. "
         f"Detection, pods and the TTL alone take {least_s:g} s"
     )
     return {**allowance, "needed_s": None, "least_s": least_s, "sentence": sentence}
