@@ -74,6 +74,7 @@ from failover.model.ports import ReplicatedStore
 from failover.model.rechecks import Look
 from failover.model.time import Now
 from failover.status.document import Status
+from failover.status.recovery_estimates import add_estimated_misses
 from failover.supervision import cancel_and_wait, start_task
 
 RESPONSE_GRACE_S = 0.3
@@ -463,6 +464,7 @@ class Controller:
             found["databases"] = database_rows(self.context)
         add_metrics(found, self.context.traffic)
         if (drills := drills_row(self.context)) is not None:
+            add_estimated_misses(drills, found["incidents"])
             found["drills"] = drills
         if self.ports.shared_store is not None:
             found["controllers"], found["members"] = self.peers.rows(), to_plain(self.standby.members)

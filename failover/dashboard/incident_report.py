@@ -5,11 +5,13 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 
-from failover.execution.drills.report import ObjectiveResult
+from failover.execution.drills.report import ObjectiveResult, objective_results
 from failover.execution.runs.fold import AUTOMATION, fold
 from failover.execution.runs.outcome import changes_made, outcome_of
 from failover.execution.runs.story import RunStory, run_name
 from failover.model.command_words import command_sentence
+from failover.model.drills import Recovery
+from failover.model.ids import ApplicationName
 from failover.model.journal import (
     AbortRequested,
     JournalEntry,
@@ -31,6 +33,7 @@ from failover.status.conditions import conditions_of
 from failover.status.document import Status
 from failover.status.incident_causes import distinct_causes
 from failover.status.incident_rows import HurtApplicationRow, IncidentCauseRow, IncidentRow
+from failover.status.recovery_estimates import estimated_recovery_s, lost_place
 from failover.status.suspension_rows import SuspensionState
 from failover.status.suspension_texts import suspensions_in
 from failover.status.times import is_current, seconds_of
@@ -160,18 +163,30 @@ def failing_s(row: IncidentRow, now: str) -> float | None:
     return round(max(0.0, seconds_of(row["failed_until"] or now) - seconds_of(row["failed_from"])), 1)
 
 
-def with_estimated_miss(objective: ObjectiveResult, report: IncidentReport) -> ObjectiveResult:
-    """A failover measures only its own recovery. The `rto` is missed if clients failed for longer, as through a second fault.
+def with_estimates(measured: Sequence[ObjectiveResult], row: IncidentRow, now: str) -> list[ObjectiveResult]:
+    """The measured objectives, and an estimate for each `rto` that has no measurement. No estimate shows that one was met."""
+    results = list(measured)
+    if lost_place(row):
+        listed = {result.subject for result in measured if result.objective == "rto"}
+        unmeasured = [
+            Recovery(
+                application=ApplicationName(clients["application"]), rto_s=rto_s, note="not measured yet"
+            )
+            for clients in row["clients"]
+            if (rto_s := clients.get("rto_s")) and clients["application"] not in listed
+        ]
+        results += objective_results(unmeasured, ())
+    failed_s = {clients["application"]: estimated_recovery_s(row, clients, now) for clients in row["clients"]}
+    return [_with_estimate(result, failed_s.get(result.subject)) for result in results]
 
-    An estimate never shows that an objective was met, and a span with relapses includes times of service.
-    """
-    if objective.objective != "rto" or objective.kept is not None or report.relapses:
-        return objective
-    spans = (one.estimated_failing_s for one in report.applications if one.application == objective.subject)
-    if objective.promised_s is None or (seconds := next(spans, 0.0)) <= objective.promised_s:
-        return objective
-    note = "estimated from the incident's first failed request to its latest"
-    return replace(objective, total_s=seconds, kept=False, at_most=False, note=note)
+
+def _with_estimate(result: ObjectiveResult, failed_s: float | None) -> ObjectiveResult:
+    if result.objective != "rto" or result.kept is not None or result.promised_s is None or not failed_s:
+        return result
+    if failed_s <= result.promised_s:
+        return replace(result, note=f"{result.note}; requests failed for about {failed_s:.0f} s")
+    note = "estimated from the time for which its requests failed"
+    return replace(result, total_s=failed_s, kept=False, at_most=False, note=note)
 
 
 def _harms(row: IncidentRow, history: TrafficHistory, now: str) -> tuple[ApplicationHarm, ...]:

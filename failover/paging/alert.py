@@ -5,7 +5,7 @@ from failover.model.values import replace, value_type
 from failover.status.condition import Condition, Severity
 
 INCIDENT = "incident"
-"""The code of the page about a lost or flapping region."""
+"""The code of the page about a lost or flapping region. For a lost provider, its `regions` go on with the other ones."""
 DECISION_CODES = frozenset({"approval", "run-halted"})
 """A run waits for a person. These page at once, and need no wait before they are resolved."""
 EVENT_CODES = frozenset({"drill-began", "drill-ended"})
@@ -64,7 +64,7 @@ def alert_key(code: str, subject: str, severity: Severity) -> str:
 
 def alert_for_condition(condition: Condition, applications: tuple[str, ...] = ()) -> PagingAlert:
     """Build the alert for one condition."""
-    sentence = one_line(condition.sentence, SENTENCE_MAX)
+    sentence = one_line(condition.brief or condition.sentence, SENTENCE_MAX)
     title = one_line(condition.summary or sentence.split(". ")[0].rstrip(".:"), TITLE_MAX)
     return PagingAlert(
         key=alert_key(condition.code, condition.subject, condition.severity),

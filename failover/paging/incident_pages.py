@@ -22,14 +22,20 @@ from failover.paging.alert import (
     alert_for_condition,
     as_outdated,
 )
-from failover.paging.page_texts import is_cluster_outage, left_to_people, who_is_hurt, worded
+from failover.paging.page_texts import (
+    is_about_capacity,
+    is_cluster_outage,
+    left_to_people,
+    who_is_hurt,
+    worded,
+)
 from failover.status.cause_texts import REQUESTS_FAIL
-from failover.status.causes import IncidentCause
-from failover.status.condition import Condition, Severity, Shown
+from failover.status.causes import IncidentCause, as_one_cause, lost_together
+from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import RunRow, Status
 from failover.status.incident_rows import IncidentRow
 from failover.status.kind import CausePart, PersonNeeded
-from failover.status.outages import domains_of
+from failover.status.outages import TOGETHER_S, automation_hold, domains_of
 from failover.status.scopes import Scopes
 from failover.status.table import kind_of
 from failover.status.times import seconds_of
@@ -37,8 +43,12 @@ from failover.status.times import seconds_of
 FAULT_PARTS = (*REQUESTS_FAIL, CausePart.UNSEEN)
 SERVICE_PARTS = (*FAULT_PARTS, CausePart.REPLICAS, CausePart.RESPONSE)
 """One failure of requests shows as any of these in turn, so their pages cover each other."""
+SHORTAGE_CODES = ("clients-fail", "uneven")
+"""While no request fails, these only count the replicas that are missing."""
 NEXT_ATTEMPT_S = 10.0
 """A further page must outlast automation's next attempt."""
+RUN_OPENS_S = 2.0
+"""A loss's page waits this long for the run that needs approval, so that one page can report both."""
 RECOVERY_S = 30.0
 """Vantages find a cluster healthy within this time of its first answer."""
 UNCONFIRMED_AFTER_S = 90.0
@@ -54,7 +64,8 @@ def incident_pages(
     pages = [one for one in opened if one.severity == Severity.PAGE and not one.key.endswith(MORE)]
     known = {one["id"] for one in status.get("incidents", ()) if not one["ended_at"]}
     for row in (one for one in status.get("incidents", ()) if not one["ended_at"]):
-        keys = {one["key"] for one in row["causes"]}
+        # A cause that has ended here may have returned as another incident.
+        keys = {cause["key"] for cause in row["causes"] if not cause["until"]}
         own = [_led_by_what_pages(one) for one in causes if one.key in keys]
         sent = [
             one
@@ -99,9 +110,7 @@ class IncidentPager:
 
     def pages(self) -> Iterator[PagingAlert]:
         """Of several pages with one key, the first counts."""
-        decisions = list(self._decisions())
-        yield from decisions
-        yield from (self._refreshed(one) for one in self._sent if self._stays_open(one))
+        decisions, new = list(self._decisions()), list[PagingAlert]()
         told = [*(one for one in self._sent if one.key not in self._outlived), *decisions]
         for cause in sorted(self._paging, key=lambda one: not self._is_lost(one)):
             if (news := self._news(cause, told)) is not None:
@@ -109,7 +118,16 @@ class IncidentPager:
                 if any(one.key == page.key and one.regions != page.regions for one in self._sent):
                     page = replace(page, key=page.key + SPREAD)
                 told += [] if page.begins_after_s else [page]
-                yield page
+                new.append(page)
+        yield from (decision for decision in decisions if not self._is_asked_already(decision, told))
+        yield from (self._refreshed(one) for one in self._sent if self._stays_open(one))
+        yield from new
+
+    def _is_asked_already(self, decision: PagingAlert, told: Sequence[PagingAlert]) -> bool:
+        """Whether the page about the fault has offered this approval. An open page keeps the commands of its first message."""
+        if decision.code != "approval" or any(page.key == decision.key for page in self._sent):
+            return False
+        return any(decision.commands[-1] in page.commands for page in told if not _is_decision(page.code))
 
     def _has_outlived_its_cause(self, page: PagingAlert) -> bool:
         """A page about an application is true as long as its clients fail, for whichever cause. A region's loss lasts until
@@ -137,7 +155,7 @@ class IncidentPager:
         return not ends or seconds_of(now) - seconds_of(ends[0]) < AFTERMATH_S
 
     def _decisions(self) -> Iterator[PagingAlert]:
-        """An approval or a promotion has its own page, so that receivers can route it by its code."""
+        """A promotion has its own page, so that receivers can route it by its code. So has an approval that comes later."""
         for cause in self._paging:
             for one in (one for one in _paging_conditions(cause) if _is_decision(one.code)):
                 page = alert_for_condition(one, Scopes(self._status).of(one).applications)
@@ -154,7 +172,8 @@ class IncidentPager:
         conditions = [one for one in _paging_conditions(cause) if not _is_decision(one.code)]
         if not conditions:
             return None
-        first, own = conditions[0], [one for one in told if _is_about(one, cause)]
+        first = conditions[0]
+        own = [page for page in told if _is_about(page, cause) or _names_loss(self._status, page, cause)]
         if (
             self._is_lost(cause)
             and first.code == "loss"
@@ -167,7 +186,7 @@ class IncidentPager:
         if not related or self._has_spread(cause, related):
             return first
         if not all(one.left_to_automation for one in related):
-            return None
+            return first if not own and self._is_later_fault(cause, related) else None
         # An incident's `lasting` counts failed requests only. A lack of replicas pages when it has lasted as long.
         short = {row["name"] for row in self._status["applications"] if row.get("lacking_replicas")}
         lacking = [one for one in conditions if one.code == "clients-fail" and one.subject in short]
@@ -189,7 +208,22 @@ class IncidentPager:
             *(one for one in conditions if one.code == "clients-fail" and self._row["lasting"]),
             *lacking,
         )
+        if cause.lacks_replicas and any(page.runbook == "not-enough-room" for page in own):
+            # The page has named the shortage. Only failing clients or another obstacle are news.
+            news = [one for one in asking if not is_about_capacity(self._status, one)]
+            return next((one for one in news if self._row["lasting"] or one.code not in SHORTAGE_CODES), None)
         return next(iter(asking), None)
+
+    def _is_later_fault(self, cause: IncidentCause, related: Sequence[PagingAlert]) -> bool:
+        """Whether an application fails anew, after the loss that a person was paged for has been failed over."""
+        losses = [other for other in self._causes if is_cluster_outage(other.lead)]
+        if not self._row["lasting"] or any(loss.lead.rank is not Rank.MOVED for loss in losses):
+            return False
+        rows = (row for row in self._status["applications"] if cause.key == f"application/{row['name']}")
+        began_s = seconds_of(next((row.get("failing_since") for row in rows), None))
+        return all(
+            page.code == INCIDENT and began_s - seconds_of(page.since) > TOGETHER_S for page in related
+        )
 
     def _has_spread(self, cause: IncidentCause, related: Sequence[PagingAlert]) -> bool:
         """Whether the fault has reached another region. A page about several regions has already said that it spreads."""
@@ -202,9 +236,8 @@ class IncidentPager:
             if one.cause not in lost
         ):
             return False  # the overload after an incomplete failover outlasts the loss
-        return all(len(one.regions) == 1 for one in related) and not _regions(related).issuperset(
-            cause.regions
-        )
+        spreads = any(len(page.regions) > 1 and page.code != INCIDENT for page in related)
+        return not spreads and not _regions(related).issuperset(cause.regions)
 
     def _is_lost(self, cause: IncidentCause) -> bool:
         confirmed = (one["confirmed"] for one in self._status["clusters"] if one["name"] in cause.clusters)
@@ -226,21 +259,42 @@ class IncidentPager:
             ends_after_s=row["calm_s"],
         )
         if condition is cause.lead and self._is_lost(cause):
-            region = cause.regions[0]
+            region, together = cause.regions[0], lost_together(status, cause, self._causes)
+            whole = as_one_cause(status, together)
             page = replace(
                 page,
                 key=f"{INCIDENT}/{region}",
                 code=INCIDENT,
                 subject=f"region/{region}",
-                regions=(region,),
+                since=max(page.since, _unserved_since(status, whole), key=seconds_of)
+                if together[1:]
+                else page.since,
+                applications=tuple(sorted({*page.applications, *self._applications(together)})),
+                regions=(region, *(other for other in whole.regions if other != region and together[1:])),
                 left_to_automation=condition.code == "loss"
                 and not (
-                    any(map(_asks_for_help, _paging_conditions(cause))) or left_to_people(status, cause)
+                    any(self._needs_help(whole, one) for one in _paging_conditions(whole))
+                    or left_to_people(status, whole)
                 ),
                 ends_after_s=min(max(status.get("stable_s", 0.0), RESOLVE_AFTER_S), RESOLVE_AFTER_MAX_S),
                 after_failback=run["id"] if (run := _last_failback(status, region)) else "",
             )
         return worded(page, status, row, cause, self._causes)
+
+    def _needs_help(self, cause: IncidentCause, condition: Condition) -> bool:
+        """A page about missing replicas asks for no decision, so it must not stand for clients that fail later."""
+        return _asks_for_help(condition) and not (
+            cause.lacks_replicas and is_about_capacity(self._status, condition)
+        )
+
+    def _expects_approval(self, cause: IncidentCause) -> bool:
+        """Whether automation is about to open a run for this loss, which will wait for approval."""
+        status = self._status
+        if not (self._is_lost(cause) and cause.lead.commands) or cause.decision or automation_hold(status):
+            return False
+        return any(
+            row["mode"] == "approve" for row in status["applications"] if row["name"] in cause.applications
+        )
 
     def _delay_s(self, cause: IncidentCause, condition: Condition) -> float:
         hurts = self._row["lasting"]
@@ -256,6 +310,8 @@ class IncidentPager:
             and _answers_again(self._status, cause)
         ):
             return RECOVERY_S
+        if self._expects_approval(cause):
+            return RUN_OPENS_S
         if condition is cause.lead:
             return (
                 NEXT_ATTEMPT_S
@@ -351,6 +407,29 @@ def _is_about(page: PagingAlert, cause: IncidentCause) -> bool:
     if page.cause or page.code == INCIDENT:
         return cause.key == (page.cause or page.subject)
     return any(one.key == (page.code, page.subject) for one in cause.conditions)
+
+
+def _names_loss(status: Status, page: PagingAlert, cause: IncidentCause) -> bool:
+    """Whether the page about a lost provider stands for this region too. It does not once the region has been back."""
+    if page.code != INCIDENT or not cause.regions or cause.regions[0] not in page.regions[1:]:
+        return False
+    failback = _last_failback(status, cause.regions[0])
+    if failback is not None and seconds_of(failback["closed_at"]) > seconds_of(page.since):
+        return False
+    # A new leader does not know since when a cluster has failed, only that it has never answered.
+    return is_cluster_outage(cause.lead) and all(
+        cluster.get("never_answered")
+        or seconds_of(cluster.get("unserved_since")) - seconds_of(page.since) <= TOGETHER_S
+        for cluster in status["clusters"]
+        if cluster["name"] in cause.clusters
+    )
+
+
+def _unserved_since(status: Status, cause: IncidentCause) -> str | None:
+    starts = (
+        cluster.get("unserved_since") for cluster in status["clusters"] if cluster["name"] in cause.clusters
+    )
+    return min(filter(None, starts), key=seconds_of, default=None)
 
 
 def _covers(page: PagingAlert, cause: IncidentCause) -> bool:

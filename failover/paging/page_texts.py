@@ -5,12 +5,13 @@ from collections.abc import Iterator, Sequence
 from failover.model.text import capitalised, join_abbreviated, one_line
 from failover.model.values import replace
 from failover.paging.alert import SENTENCE_MAX, TITLE_MAX, PagingAlert
-from failover.status.causes import IncidentCause
+from failover.status.causes import CAPACITY_RULES, IncidentCause, as_one_cause, lost_together
 from failover.status.condition import Condition, Severity
 from failover.status.document import Status
 from failover.status.incident_rows import IncidentRow
 from failover.status.kind import CausePart, PersonNeeded
-from failover.status.outages import automation_hold
+from failover.status.of_outages import EXPLAINED_REFUSALS
+from failover.status.outages import automation_hold, standing_refusals
 
 NAMED = 3
 
@@ -23,27 +24,32 @@ def worded(
     causes: Sequence[IncidentCause],
 ) -> PagingAlert:
     """Return the page with the present facts of its `cause`, which is one of the incident's `causes`."""
+    together = lost_together(status, cause, causes)
     others = [
         one
         for one in causes
-        if one is not cause and (one.severity is Severity.PAGE or one.lead.code == "clients-fail")
+        if one not in together and (one.severity is Severity.PAGE or one.lead.code == "clients-fail")
     ]
-    hurt, evidence = who_is_hurt(incident), list(_evidence(status, cause, page))
+    whole = as_one_cause(status, together)
+    hurt, evidence = who_is_hurt(incident), list(_evidence(status, whole, page))
+    # The reason why automation does not move the clients replaces every other word on what it does.
+    refused = any(one.code == "not-moved" and one.brief in evidence for one in whole.conditions)
+    doings = (part.doing for part in together if not (refused and part.doing == part.lead.doing))
     details = (
         hurt,
         *(one.removeprefix(hurt).strip() for one in evidence),
-        "" if any(cause.doing.lower() in one.lower() for one in evidence) else cause.doing,
-        *_expected_moves(status, cause),
+        *(doing for doing in doings if not any(doing.lower() in one.lower() for one in evidence)),
+        *_expected_moves(status, whole, refused=refused),
         *(f"Also: {one.summary}." for one in others[:NAMED]),
     )
-    is_name = cause.summary.startswith((*cause.applications, *cause.clusters))
-    command = "" if cause.lead.code == "loss" and _needs_nobody(status, cause) else cause.command
+    is_name = whole.summary.startswith((*whole.applications, *whole.clusters))
+    commands = [part.command for part in together if part.command and not _needs_nobody(status, part)]
     return replace(
         page,
-        title=one_line(cause.summary if is_name else capitalised(cause.summary), TITLE_MAX),
-        details=tuple(one_line(one, SENTENCE_MAX) for one in details if one),
-        commands=(command or "failover status",),
-        runbook=cause.runbook,
+        title=one_line(whole.summary if is_name else capitalised(whole.summary), TITLE_MAX),
+        details=tuple(dict.fromkeys(one_line(one, SENTENCE_MAX) for one in details if one)),
+        commands=tuple(dict.fromkeys(commands)) or ("failover status",),
+        runbook=whole.runbook,
     )
 
 
@@ -59,18 +65,32 @@ def who_is_hurt(incident: IncidentRow) -> str:
 
 def _evidence(status: Status, cause: IncidentCause, page: PagingAlert) -> Iterator[str]:
     if is_cluster_outage(cause.lead):
-        if cause.lead.summary not in cause.summary:
+        if cause.lead.summary not in cause.summary and len(cause.regions) < 2 and not cause.lacks_replicas:
             yield f"{cause.lead.summary}."
         clusters = [one for one in status["clusters"] if one["name"] in cause.clusters]
-        yield from (f"{one['name']}: {one['sentence']}." for one in clusters[:NAMED])
+        for cluster in clusters[:NAMED]:
+            name, sentence = cluster["name"], cluster["sentence"]
+            yield f"{sentence}." if name in sentence else f"{name}: {sentence}."
     for one in cause.conditions:
         asks = one.kind.person is PersonNeeded.ALWAYS and cause.command in one.commands
+        if cause.lacks_replicas and is_about_capacity(status, one):
+            continue  # the title says it in fewer words
         if (
             one is cause.lead
             or (asks and one.code != cause.lead.code)
             or one.key == (page.code, page.subject)
         ) and not is_cluster_outage(one):
-            yield one.sentence
+            yield one.brief or one.sentence
+
+
+def is_about_capacity(status: Status, condition: Condition) -> bool:
+    """Whether the condition reports nothing but a failover's lack of capacity."""
+    if condition.code not in ("refused", "run-partial"):
+        return False
+    return {refusal["code"] for refusal in standing_refusals(status)} <= {
+        *CAPACITY_RULES,
+        *EXPLAINED_REFUSALS,
+    }
 
 
 def is_cluster_outage(condition: Condition) -> bool:
@@ -78,6 +98,8 @@ def is_cluster_outage(condition: Condition) -> bool:
 
 
 def _needs_nobody(status: Status, cause: IncidentCause) -> bool:
+    if cause.lead.code != "loss" or cause.lacks_replicas:
+        return False
     modes = {one["mode"] for one in status["applications"] if one["name"] in cause.applications}
     confirmed = any(one["confirmed"] for one in status["clusters"] if one["name"] in cause.clusters)
     return confirmed and modes <= {"auto", "approve"} and not cause.decision and not automation_hold(status)
@@ -93,13 +115,13 @@ def left_to_people(status: Status, cause: IncidentCause) -> list[str]:
     ]
 
 
-def _expected_moves(status: Status, cause: IncidentCause) -> Iterator[str]:
+def _expected_moves(status: Status, cause: IncidentCause, *, refused: bool) -> Iterator[str]:
     """Says what automation will not do by itself. It announces no move, because a guard may yet refuse one."""
     if cause.lead.code == "clients-fail" and not cause.doing:
         yield "Automation has not moved these clients."
     if not is_cluster_outage(cause.lead):
         return
-    if names := left_to_people(status, cause):
+    if not refused and (names := left_to_people(status, cause)):
         yield f"Automation does not move {join_abbreviated(names)}: you must start the failover manually."
     for one in status.get("databases", ()):
         if one["writer"] in cause.clusters and one["applications"]:

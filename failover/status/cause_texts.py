@@ -9,6 +9,7 @@ from failover.status.condition import Condition, Rank, Severity
 from failover.status.document import ApplicationRow, FailureRow, RefusalRow, Status
 from failover.status.failback_readiness import rebuilt_note
 from failover.status.kind import CausePart, PersonNeeded
+from failover.status.missing_replicas import MissingReplicas
 from failover.status.of_applications import STOP_REVERTS, reverted_applications, sync_after_revert
 from failover.status.of_cron_jobs import CRON_JOB_STRANDED
 from failover.status.of_databases import NO_WRITER
@@ -30,7 +31,8 @@ class CauseFacts:
 
     `request`: the condition that asks a person to act. `everywhere`: its application fails in every cluster. `overloaded`: the
     applications that overload the remaining clusters. `zone`: the key of a DNS zone that keeps its clients from moving.
-    `drains`: the commands that empty those of its clusters that serve worse than the others.
+    `drains`: the commands that empty those of its clusters that serve worse than the others. `missing`: the replicas that
+    its applications lack for good.
     """
 
     key: str
@@ -43,6 +45,7 @@ class CauseFacts:
     overloaded: tuple[str, ...]
     zone: str
     drains: tuple[str, ...]
+    missing: MissingReplicas | None
 
 
 class CauseAdvice(NamedTuple):
@@ -56,9 +59,17 @@ class ScaledToZero(NamedTuple):
     advice: CauseAdvice
 
 
+def is_cluster_loss(condition: Condition) -> bool:
+    """Whether the condition is the loss of whole clusters, and not of one application."""
+    return condition.code == "loss" and "@" not in condition.subject
+
+
 def summary_of(status: Status, facts: CauseFacts) -> str:
     """One line, such as `shop fails in every cluster: HTTP 500 for /`."""
     clauses = [_failure_summary(status, facts) or _brief(facts.lead)]
+    if facts.missing:
+        # "and was evacuated" would say that the work is done.
+        clauses = [clauses[0].partition(" and ")[0], facts.missing.fact]
     if scaled_down := _scaled_to_zero(facts):
         clauses.append(scaled_down.fact)
     if facts.lead.kind.part is CausePart.API_SERVER:
@@ -141,11 +152,7 @@ def _failure_summary(status: Status, facts: CauseFacts) -> str:
         return ""
     evidence = {one["name"]: found for one in _rows(status, facts) if (found := _evidence(one, facts))}
     of_region = facts.key.startswith("region/")
-    if (
-        not evidence
-        or (of_region and lead.code == "loss" and "@" not in lead.subject)
-        or lead.kind.runbook == "differences"
-    ):
+    if not evidence or (of_region and is_cluster_loss(lead)) or lead.kind.runbook == "differences":
         return ""
     how = Counter(evidence.values()).most_common(1)[0][0]
     where = "every cluster" if facts.everywhere else join_abbreviated(facts.clusters, NAMED)
@@ -208,6 +215,8 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
     if facts.everywhere and lead.runbook != "differences":
         short = any(_is_scaled_too_low(one) for one in status["applications"] if one["name"] == name)
         return _overload_advice(status, name) if short else _release_advice(status, name)
+    if advice := _missing_replicas_advice(status, facts):
+        return advice
     if lead.kind.part in REQUESTS_FAIL:
         return _failure_advice(status, facts)
     if lead.code == "no-controller" and lead.commands and not status["leader"].get("pod"):
@@ -232,7 +241,29 @@ def _move_during_freeze(status: Status, facts: CauseFacts) -> str:
         or facts.request.code not in ("frozen", "run-halted")
     ):
         return ""
-    return _command(*(one for one in facts.symptoms if one.code == "not-moved"))
+    moves = [one for one in facts.symptoms if one.code == "not-moved"]
+    return _command(*moves, *filter(is_cluster_loss, [facts.lead]))
+
+
+def _missing_replicas_advice(status: Status, facts: CauseFacts) -> CauseAdvice | None:
+    """The advice for a loss whose replacement replicas are missing. None while the clients still wait for a command."""
+    lead, request = facts.lead, facts.request
+    if facts.missing is None or not is_cluster_loss(lead) or lead.commands or facts.zone:
+        return None
+    if request is not None and request.code not in ("refused", "run-partial"):
+        return None
+    doing = (
+        "Its clients were moved, and fewer replicas now carry them."
+        if lead.rank is Rank.MOVED
+        else lead.doing
+    )
+    command = "failover runbook not-enough-room"
+    if request is not None and request.commands:
+        if request.code == "refused":  # a cordon is in the way
+            command = request.commands[0]
+        elif not _refusals(status, facts.applications):  # automation is not waiting for capacity
+            doing += f" Fix the cause, then run `{request.commands[0]}`."
+    return CauseAdvice(f"{doing} {facts.missing.evidence}".strip(), command, "not-enough-room")
 
 
 def _refusals(status: Status, applications: tuple[str, ...]) -> list[RefusalRow]:
@@ -328,13 +359,21 @@ def _failure_advice(status: Status, facts: CauseFacts) -> CauseAdvice:
     doing = " ".join(filter(None, (doing, _reused_after_drain(status, facts))))
     if facts.request is not None and facts.request.severity is Severity.PAGE and facts.request.commands:
         return CauseAdvice(doing, facts.request.commands[0], runbook)
-    if lead.code == "loss" and "@" not in lead.subject:
+    if is_cluster_loss(lead):
         if lead.rank is Rank.MOVED and (stranded := _stranded_cron_jobs(facts)):
             return CauseAdvice(f"{doing} {stranded[0].doing}".strip(), _command(stranded[0]), runbook)
         return CauseAdvice(doing, _command(lead), runbook)
     drains = facts.drains if facts.key.startswith("region/") else ()
     failing = (one for one in conditions if one.kind.part in REQUESTS_FAIL)
-    return CauseAdvice(doing, drains[0] if drains else _command(*failing) or _explain(facts), runbook)
+    command = drains[0] if drains else _command(*failing)
+    dissenters = [one.subject.partition("/")[0] for one in conditions if one.code == "lone-dissenter"]
+    if dissenters and not (command or doing):
+        doing = (
+            f"Only vantage {dissenters[0]} reaches it, so probe it from your machine. If it answers, repair the "
+            f"other vantages' network path. If not, `failover cordon vantage/{dissenters[0]}` lets automation act."
+        )
+        return CauseAdvice(doing, "failover probe", runbook)
+    return CauseAdvice(doing, command or _explain(facts), runbook)
 
 
 def _reused_after_drain(status: Status, facts: CauseFacts) -> str:

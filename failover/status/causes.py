@@ -6,19 +6,22 @@ pages or warns is the lead or a symptom of exactly one cause; `attribution.py` d
 
 from collections.abc import Iterable, Mapping, Sequence
 
+from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
 from failover.status.attribution import FaultAttribution, ScopedCondition
-from failover.status.cause_texts import REQUESTS_FAIL, CauseFacts, advice_for, summary_of
+from failover.status.cause_texts import REQUESTS_FAIL, CauseFacts, advice_for, is_cluster_loss, summary_of
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.document import Status
 from failover.status.kind import CausePart, PersonNeeded
-from failover.status.outages import MOVES_AWAY
+from failover.status.missing_replicas import missing_replicas
+from failover.status.outages import MOVES_AWAY, lost_providers
 from failover.status.scopes import Scopes
 from failover.status.times import seconds_of
 
 CAPACITY_RULES = ("capacity-floor", "no-target")
 """The rules that refuse a move because the other clusters cannot take its replicas."""
+PLANNED_WAITS = ("approval", "recommended")
 
 
 @value_type
@@ -49,6 +52,10 @@ class IncidentCause:
     """Clients cannot be moved until a person acts."""
     blocked_by: str = ""
     """The key of another cause that keeps its clients from moving."""
+    planned_wait: bool = False
+    """What blocks the failover is only the application's mode, which leaves the start to a person."""
+    lacks_replicas: bool = False
+    """Replicas cannot start or cannot be placed, and the summary says so."""
 
     @property
     def conditions(self) -> tuple[Condition, ...]:
@@ -60,7 +67,62 @@ class IncidentCause:
 
 
 def causes_of(status: Status, conditions: Sequence[Condition]) -> list[IncidentCause]:
-    """The causes of all conditions that page or warn, the newest serious one first, but after the cause that blocks it."""
+    """The causes to show. The regions of a lost provider are one cause, unless they need different commands."""
+    causes, shown = causes_by_region(status, conditions), list[IncidentCause]()
+    for cause in causes:
+        together = lost_together(status, cause, causes)
+        if len({(other.command, other.lead.rank) for other in together}) > 1:
+            shown.append(cause)
+        elif cause is together[0]:
+            shown.append(as_one_cause(status, together))
+    return shown
+
+
+def lost_together(
+    status: Status, cause: IncidentCause, causes: Sequence[IncidentCause]
+) -> list[IncidentCause]:
+    """The losses of all regions of the cause's provider, if that is lost as a whole; otherwise only the cause."""
+
+    def lies_in(other: IncidentCause, clusters: set[str]) -> bool:
+        return is_cluster_loss(other.lead) and bool(other.clusters) and clusters.issuperset(other.clusters)
+
+    for clusters in lost_providers(status).values() if is_cluster_loss(cause.lead) else ():
+        if lies_in(cause, clusters):
+            return [other for other in causes if lies_in(other, clusters)]
+    return [cause]
+
+
+def as_one_cause(status: Status, together: Sequence[IncidentCause]) -> IncidentCause:
+    """Joins causes that were `lost_together`. The most urgent one lends its key, its state and its advice."""
+    if len(together) == 1:
+        return together[0]
+    first = min(together, key=lambda cause: (cause.lead.rank, not cause.decision, cause.key))
+    provider = next(
+        cluster["provider"] for cluster in status["clusters"] if cluster["name"] in first.clusters
+    )
+    regions = _sorted(region for cause in together for region in cause.regions)
+    state = first.summary.partition("; ")[0].partition(" is ")[2]
+    consequences = dict.fromkeys(clause for cause in together for clause in cause.summary.split("; ")[1:])
+    return replace(
+        first,
+        symptoms=tuple(other for cause in together for other in cause.conditions if other is not first.lead),
+        severity=min((cause.severity for cause in together), key=SEVERITIES.index),
+        summary="; ".join(
+            (f"provider {provider} ({join_abbreviated(regions, 3)}) is {state}", *consequences)
+        ),
+        since=min(filter(None, (cause.since for cause in together)), key=seconds_of, default=None),
+        applications=_sorted(name for cause in together for name in cause.applications),
+        clusters=_sorted(name for cause in together for name in cause.clusters),
+        regions=regions,
+        blocks_failover=any(cause.blocks_failover for cause in together),
+    )
+
+
+def causes_by_region(status: Status, conditions: Sequence[Condition]) -> list[IncidentCause]:
+    """The causes of all conditions that page or warn, the newest serious one first, but after the cause that blocks it.
+
+    Incidents and pages follow these, because each region of a lost provider recovers and fails back by itself.
+    """
     relevant = [one for one in conditions if one.severity is not Severity.INFO]
     if not relevant:
         return []
@@ -139,6 +201,9 @@ def _cause(
         overloaded=tuple(name for name, lost in faults.overloaded.items() if lost == key),
         zone=zone,
         drains=tuple(one for name in clusters for one in hints.get(name, ())),
+        missing=missing_replicas(status, applications, clusters)
+        if is_cluster_loss(lead) or lead.code == "not-ready"
+        else None,
     )
     severity = min((one.severity for one, _ in group), key=SEVERITIES.index)
     advice = advice_for(status, facts)
@@ -159,6 +224,8 @@ def _cause(
         decision=_decision(facts) if severity is Severity.PAGE else "",
         blocks_failover=_blocks_failover(facts, faults),
         blocked_by=zone if lead.kind.part in REQUESTS_FAIL else "",
+        planned_wait=bool(facts.request and facts.request.code in PLANNED_WAITS) and not _is_held(facts),
+        lacks_replicas=facts.missing is not None,
     )
 
 
@@ -214,10 +281,14 @@ def _decision(facts: CauseFacts) -> str:
     return ""
 
 
+def _is_held(facts: CauseFacts) -> bool:
+    return any(one.rank in (Rank.HELD, Rank.JOURNAL, Rank.PAUSED) for one in (facts.lead, *facts.symptoms))
+
+
 def _blocks_failover(facts: CauseFacts, faults: FaultAttribution) -> bool:
     if facts.lead.kind.part is CausePart.ZONE:
         return facts.key == facts.zone
-    if any(one.rank in (Rank.HELD, Rank.JOURNAL, Rank.PAUSED) for one in (facts.lead, *facts.symptoms)):
+    if _is_held(facts):
         return bool(faults.failing.keys() - faults.everywhere)
     if (
         facts.request is None
@@ -226,6 +297,8 @@ def _blocks_failover(facts: CauseFacts, faults: FaultAttribution) -> bool:
         or faults.failing.keys().isdisjoint(facts.applications)
     ):
         return False
+    if facts.lead.rank is Rank.MOVED and facts.request.code == "refused":
+        return False  # the clients have moved, and only replicas are missing
     return facts.request.shown is Shown.TASK and facts.request.kind.part in (
         CausePart.RESPONSE,
         CausePart.DATABASE,

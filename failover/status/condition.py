@@ -36,6 +36,8 @@ class Condition:
     doing: str = ""
     own_runbook: str = ""
     """Replaces the runbook of its code."""
+    brief: str = ""
+    """Replaces a long `sentence` in a page, which is read on a phone."""
 
     @classmethod
     def of(
@@ -48,6 +50,7 @@ class Condition:
         commands: tuple[str, ...] = (),
         doing: str = "",
         own_runbook: str = "",
+        brief: str = "",
         severity: Severity | None = DEFAULT,
         rank: Rank | None = DEFAULT,
         shown: Shown | None = DEFAULT,
@@ -75,6 +78,7 @@ class Condition:
             summary=summary,
             doing=doing,
             own_runbook=own_runbook,
+            brief=brief,
         )
 
     @property

@@ -48,6 +48,7 @@ class Measurement(TypedDict):
     """A measured time. `source`: `drill` or `incident`. `of`: the id of that drill or run. `seconds`: None if unknown.
 
     `predicted_s`: the predicted detection time, which a drill does not exercise. `kept`: whether the current objective is met.
+    `estimated`: the time comes from the record of an incident, whose id is in `of`.
     """
 
     source: str
@@ -57,6 +58,7 @@ class Measurement(TypedDict):
     predicted_s: float
     at_most: bool
     kept: bool | None
+    estimated: NotRequired[bool]
 
 
 class ObjectiveRow(TypedDict):
@@ -72,7 +74,7 @@ class ObjectiveRow(TypedDict):
 
 
 class Incident(TypedDict):
-    """A measured outage. `broken` has a sentence for each missed objective."""
+    """A measured outage. `broken` has a sentence for each missed objective. For an estimate, `run` is an incident's id."""
 
     run: str
     domain: str

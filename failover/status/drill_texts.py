@@ -28,9 +28,8 @@ def measured_text(objective: ObjectiveRow, source: str) -> str:
     if one is None or one["seconds"] is None:
         return "-" if one is None else "unknown"
     predicted = f" + {one['predicted_s']:g} s predicted" * bool(one["predicted_s"])
-    return (
-        f"{'at most ' * one['at_most']}{one['seconds']:g} s{predicted}{', too long' * (one['kept'] is False)}"
-    )
+    bound = "about " if one.get("estimated") else "at most " * one["at_most"]
+    return f"{bound}{one['seconds']:g} s{predicted}{', too long' * (one['kept'] is False)}"
 
 
 def is_broken(objective: ObjectiveRow) -> bool:

@@ -59,7 +59,11 @@ def effect_of(status: Status, causes: Sequence[IncidentCause]) -> str:
         effect = capitalised(_describe_service(status))
     if {row["cause"] for one in failing for row in one.get("failures", ())} == {FailureCause.OLD_ANSWERS}:
         effect += " until cached DNS answers expire"
-    return f"{effect}. Failover is BLOCKED." if any(one.blocks_failover for one in causes) else f"{effect}."
+    blockers = [cause for cause in causes if cause.blocks_failover]
+    if not blockers:
+        return f"{effect}."
+    planned = all(cause.planned_wait for cause in blockers)
+    return f"{effect}. Failover {'waits for your decision' if planned else 'is BLOCKED'}."
 
 
 def _describe_worst(status: Status, conditions: Sequence[Condition]) -> tuple[str, str]:

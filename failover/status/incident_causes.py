@@ -31,6 +31,7 @@ def recorded_causes(
             listed.append(new)
         else:
             telling = acute and cause.severity is Severity.PAGE and cause.lead.rank is not Rank.MOVED
+            telling |= cause.lacks_replicas and cause.severity is Severity.PAGE
             listed[index] = _continued(listed[index], new, telling=telling)
     listed = [one for one in listed if not _is_blip(one)]
     past = sorted([one for one in listed if one["until"]][1:], key=lambda one: not one.get("minor"))

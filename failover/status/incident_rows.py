@@ -27,6 +27,10 @@ class HurtApplicationRow(TypedDict):
     application: str
     since: str
     until: str | None
+    rto_s: NotRequired[float]
+    """Its recovery time objective while they failed. Present, like `longest_s`, only if it had one."""
+    longest_s: NotRequired[float]
+    """The longest time for which they failed without a break."""
 
 
 class IncidentRow(TypedDict):

@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from itertools import count
+from math import inf
 
 from failover.model.service import FailureCause
 from failover.status.causes import IncidentCause
@@ -34,7 +35,7 @@ def fold_incidents(
     if not causes and not current:
         return list(incidents)
     failures = _failures_by_cause(causes, status)
-    known = {cause["key"]: name for name in current for cause in rows[name]["causes"]}
+    known = _incidents_by_cause([rows[name] for name in current], status["at"])
     serious = {one.key for one in causes if one.severity is Severity.PAGE or one.key in failures}
     for cause in sorted(causes, key=lambda one: (one.key not in known, one.key not in serious)):
         related = (name for name in reversed(current) if _joins(cause, rows[name], current[name], status))
@@ -55,6 +56,16 @@ def fold_incidents(
         row = _with_causes(_with_clients(rows[name], hurt, status), own, serious, status)
         rows[name] = with_end(rows[name], _with_runs(row, status), own, hurt, status)
     return _without_oldest(list(rows.values()))
+
+
+def _incidents_by_cause(incidents: Sequence[IncidentRow], at: str) -> dict[str, str]:
+    """The incident of each cause that lasts, or has ended so recently that its return is a relapse."""
+    ends = [
+        (seconds_of(cause["until"]) if cause["until"] else inf, cause["key"], incident["id"])
+        for incident in incidents
+        for cause in incident["causes"]
+    ]
+    return {key: name for end_s, key, name in sorted(ends) if seconds_of(at) - end_s <= JOINS_WITHIN_S}
 
 
 def _without_oldest(rows: Sequence[IncidentRow]) -> list[IncidentRow]:
@@ -147,7 +158,7 @@ def _with_causes(
 def _with_clients(row: IncidentRow, hurt: Sequence[ClientFailure], status: Status) -> IncidentRow:
     if not hurt:
         return without_harm(row, status["at"])
-    clients = _client_rows(row, hurt, status["at"])
+    clients = _client_rows(row, hurt, status)
     first = row["failed_from"] or _earliest(*(one["since"] for one in clients))
     clusters = {one.failure["cluster"] for one in hurt}
     regions = (one["region"] for one in status["clusters"] if one["name"] in clusters)
@@ -165,15 +176,24 @@ def _with_clients(row: IncidentRow, hurt: Sequence[ClientFailure], status: Statu
     }
 
 
-def _client_rows(row: IncidentRow, hurt: Sequence[ClientFailure], at: str) -> list[HurtApplicationRow]:
-    listed: dict[str, HurtApplicationRow] = {
-        one["application"]: {**one, "until": one["until"] or at} for one in row["clients"]
+def _client_rows(row: IncidentRow, hurt: Sequence[ClientFailure], status: Status) -> list[HurtApplicationRow]:
+    listed = {clients["application"]: clients for clients in _served_again(row, status["at"])}
+    objectives = status["drills"]["promises"] if "drills" in status else ()
+    rtos = {
+        objective["name"]: objective["promised_s"] for objective in objectives if objective["kind"] == "rto"
     }
     for application, failure in hurt:
         name, start = application["name"], application.get("failing_since") or failure["since"]
-        since = listed[name]["since"] if name in listed else start
-        listed[name] = HurtApplicationRow(application=name, since=since, until=None)
+        clients = listed.setdefault(name, HurtApplicationRow(application=name, since=start, until=None))
+        clients["until"] = None
+        if rto_s := rtos.get(name):
+            failing_s = round(seconds_of(status["at"]) - seconds_of(start), 1)
+            clients["rto_s"], clients["longest_s"] = rto_s, max(failing_s, clients.get("longest_s", 0.0))
     return list(listed.values())
+
+
+def _served_again(row: IncidentRow, at: str) -> list[HurtApplicationRow]:
+    return [{**clients, "until": clients["until"] or at} for clients in row["clients"]]
 
 
 def without_harm(row: IncidentRow, at: str) -> IncidentRow:
@@ -186,7 +206,7 @@ def without_harm(row: IncidentRow, at: str) -> IncidentRow:
         "moved": False,
         "lasting": False,
         "failed_until": at,
-        "clients": _client_rows(row, (), at),
+        "clients": _served_again(row, at),
     }
 
 

@@ -5,9 +5,10 @@ automation only recommends the move, or if a safety rule blocks it (a "refusal")
 The parameter `found` lists the current outages.
 """
 
+import re
 from collections.abc import Iterator
 
-from failover.model.text import capitalised, join_abbreviated, run_kind_text
+from failover.model.text import capitalised, counted, join_abbreviated, one_line, run_kind_text
 from failover.model.values import replace
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import RefusalRow, Status
@@ -22,6 +23,7 @@ from failover.status.outages import (
     describe_outage_end,
     failed_before_takeover,
     move_command,
+    provider_outage,
     refusals_of,
     standing_refusals,
     waits_for_dns_zone,
@@ -38,6 +40,9 @@ OVERRIDES = ("regions-at-once", "capacity-floor")
 """Guards that also apply to manual commands, and that an operator may reasonably override in a disaster."""
 EXPLAINED_REFUSALS = frozenset({"busy", "mode", "no-writer"})
 """Refusals that other conditions explain."""
+SEVERAL_REGIONS = frozenset({"frozen", "others-alive", "regions-at-once"})
+"""The rules that hold automation back when a provider is lost. They all say that several regions fail."""
+REASONS_PAGED, REASON_MAX = 2, 200
 OVERDUE_S = 30.0
 """A confirmation this late pages, because disagreeing or flapping vantages can delay it indefinitely."""
 NO_DRAIN = "A drain may not help: the other clusters fail too, or already carry a lost cluster's clients."
@@ -46,6 +51,7 @@ PLAIN_VERDICTS = {
     "ISOLATED": "cut off from clients (it still sends heartbeats)",
 }
 COMMANDS = {"evacuation": "evacuate", "drain": "drain", "failback": "failback"}
+_REASON_ENDS = re.compile(r"; | \(rule `|(?<=\d): ")
 
 
 def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> Iterator[Condition]:
@@ -81,7 +87,7 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
             else min(filter(None, (since[outage.clusters[0]], *opened)), default=None),
             commands=()
             if outage.over or outage.idle or outage.run is not None
-            else (_response_command(outage),),
+            else (_response_command(status, outage),),
             rank=Rank.NONE if outage.idle else Rank.MOVED if outage.over else DEFAULT,
             doing=doing,
             place=outage.name,
@@ -116,20 +122,33 @@ def _subject(outage: OutagePlace) -> str:
     return f"{outage.application}@{outage.clusters[0]}" if outage.application else outage.domain
 
 
-def _response_command(outage: OutagePlace) -> str:
+def _response_command(status: Status, outage: OutagePlace) -> str:
     """Returns the command that responds to an outage: `evacuate`, or `drain --application` if only one application fails."""
     if outage.drain_may_hurt:
         return f"failover explain {outage.application}"
     if outage.application:
         return move_command(outage.clusters[0], outage.application)
+    if outage.provider:
+        refusals = refusals_of(status, provider_outage(status, outage.provider))
+        command = f"failover evacuate provider/{outage.provider}{_override_options(status, refusals)}"
+        # Automation has planned each region alone, so only the leader's dry run knows what all of them need.
+        needed = status.get("needed_overrides", {}).get(command, ())
+        return command + "".join(f" --override {code}" for code in needed if code in OVERRIDES)
     return f"failover evacuate {outage.domain}"
+
+
+def _override_options(status: Status, refusals: list[RefusalRow]) -> str:
+    """The options with which a person can pass these refusals, each with a leading space."""
+    codes = {refusal["code"] for refusal in refusals}
+    options = "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)
+    return options + (" --override cordoned" if blocking_cordons(status, refusals) else "")
 
 
 def _by_hand(status: Status, outage: OutagePlace) -> str:
     """The sentence that offers to move the traffic now, or says why not."""
     if outage.drain_may_hurt:
         return NO_DRAIN
-    command = _response_command(outage)
+    command = _response_command(status, outage)
     if command in status.get("refused_commands", ()):
         return f"A safety rule refuses a move by hand; `{command} --dry-run` says why."
     return f"To move traffic now, run `{command}`."
@@ -199,6 +218,8 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
 
 def _describe_refusal(status: Status, refusal: RefusalRow) -> str:
     name, rule = refusal["application"], refusal["code"]
+    if rule == "warm-up":
+        return "Automation waits for fresh probe results."
     mode = next((one["mode"] for one in status["applications"] if one["name"] == name), "auto")
     why = f"its mode is `{mode}`" if rule == "mode" and mode != "auto" else f"blocked by rule `{rule}`"
     return f"Automation is not allowed to move {name or 'the applications'}: {why}."
@@ -230,7 +251,9 @@ def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Con
     """Reports the outages that automation is not allowed to handle, each with the rule that forbids it."""
     held = bool(status["pause"] or status["freeze"] or status["doubt"] or not is_current(status))
     told, shared = list[RefusalRow](), shared_failures(status, found)
-    for outage in found:
+    providers = dict.fromkeys(outage.provider for outage in found if outage.provider)
+    places = [provider_outage(status, provider) for provider in providers]
+    for outage in (*places, *(outage for outage in found if not outage.provider)):
         if outage.application in shared or _is_only_suspended(outage) or awaits_late_replicas(status, outage):
             told += (
                 one for one in refusals_of(status, outage) if one["application"] in ("", outage.application)
@@ -256,6 +279,7 @@ def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Con
             "refused",
             severity=Severity.INFO if waits else Severity.WARN if codes <= EXPLAINED_REFUSALS else DEFAULT,
             sentence=f"Automation {what}: {'; '.join(reasons)}",
+            brief=_in_brief(f"Automation {what}", reasons),
             commands=tuple(f"failover uncordon {target}" for target in blocking_cordons(status, others)),
             shown=Shown.NOTE if waits else DEFAULT,
         )
@@ -276,25 +300,7 @@ def _not_moved_conditions(
         )
         yield replace(base, sentence=sentence, commands=("failover validate --live",))
     elif reasons or held:
-        named = "".join(f" --override {code}" for code in (*OVERRIDES, "busy") if code in codes)
-        named += " --override cordoned" if blocking_cordons(status, refusals) else ""
-        sentence = f"Automation does not move {outage.name}{': ' + '; '.join(reasons) if reasons else ''}. To move it yourself:"
-        if (failure := _last_run_error(status, outage)) and not (outage.run and outage.run.get("refused_by")):
-            sentence = (
-                f"{capitalised(failure)}. {sentence.removesuffix('To move it yourself:')}Fix the "
-                "cause of the failure, then start the move yourself:"
-            )
-        if "single-writer" in codes:
-            sentence = (
-                f"{sentence.removesuffix(':')} (add `--override single-writer` to also move "
-                "workloads that must never run in two clusters at once):"
-            )
-        summary = f"Automation does not move {outage.name}"
-        if outage.drain_may_hurt:
-            sentence, named = f"{summary}{': ' + '; '.join(reasons) if reasons else ''}. {NO_DRAIN}", ""
-        yield replace(
-            base, sentence=sentence, summary=summary, commands=(f"{_response_command(outage)}{named}",)
-        )
+        yield _refused_move(status, outage, refusals, base)
     elif (
         "no-writer" not in codes
         and (run := outage.run) is not None
@@ -306,8 +312,52 @@ def _not_moved_conditions(
             base,
             severity=Severity.WARN,
             sentence=sentence,
-            commands=(f"failover report {run['id']}", _response_command(outage)),
+            commands=(f"failover report {run['id']}", _response_command(status, outage)),
         )
+
+
+def _refused_move(
+    status: Status, outage: OutagePlace, refusals: list[RefusalRow], base: Condition
+) -> Condition:
+    """Says why automation does not move an outage's clients, and offers the command with its overrides."""
+    reasons, codes = _format_refusals(status, refusals), {refusal["code"] for refusal in refusals}
+    if outage.provider and (codes & SEVERAL_REGIONS or status["freeze"]):
+        others = [refusal for refusal in refusals if refusal["code"] not in SEVERAL_REGIONS]
+        reasons = ["several regions fail at once, so a person must decide", *_format_refusals(status, others)]
+    summary, command = f"Automation does not move {outage.name}", _response_command(status, outage)
+    why = f"{summary}{': ' + '; '.join(reasons) if reasons else ''}."
+    brief = _in_brief(summary, reasons or [f"it {automation_hold(status) or 'has stopped'}"])
+    if outage.drain_may_hurt:
+        return replace(
+            base,
+            sentence=f"{why} {NO_DRAIN}",
+            brief=f"{brief} {NO_DRAIN}",
+            summary=summary,
+            commands=(command,),
+        )
+    advice = "To move it yourself"
+    if (failure := _last_run_error(status, outage)) and not (outage.run and outage.run.get("refused_by")):
+        why, brief = f"{capitalised(failure)}. {why}", f"{one_line(capitalised(failure), REASON_MAX)}."
+        advice = "Fix the cause of the failure, then start the move yourself"
+    if "single-writer" in codes:
+        advice += " (add `--override single-writer` to also move workloads that must never run in two clusters at once)"
+    if not outage.provider:
+        command += _override_options(status, refusals)
+    return replace(
+        base, sentence=f"{why} {advice}:", brief=f"{brief} {advice}:", summary=summary, commands=(command,)
+    )
+
+
+def _in_brief(summary: str, reasons: list[str]) -> str:
+    """A short sentence for each of the first reasons: its first clause, without the rule's name or a list of evidence."""
+    clauses = list(dict.fromkeys(one_line(_REASON_ENDS.split(reason)[0], REASON_MAX) for reason in reasons))
+    first, *others = clauses[:REASONS_PAGED]
+    more = f" {counted(len(clauses) - REASONS_PAGED, 'more reason')}: `failover status -o wide`."
+    return (
+        f"{summary}: {first}."
+        + "".join(f" Also, {other}." for other in others)
+        + more * (len(clauses) > REASONS_PAGED)
+    )
 
 
 def blocking_cordons(status: Status, refusals: list[RefusalRow]) -> list[str]:

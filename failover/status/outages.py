@@ -7,6 +7,7 @@ leaves the workloads running. A cluster is "published" while an application's DN
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from failover.model.values import replace
 from failover.status.document import ApplicationRow, ClusterRow, PlaceRow, RefusalRow, RunRow, Status
 from failover.status.suspension_rows import (
     ADDRESS_RUN_KINDS,
@@ -23,6 +24,8 @@ NO_RUN_YET = "No run has started yet."
 UNFINISHED_STATES = ("awaiting-approval", "running", "halted")
 RECOVERY_S = 30.0
 """How long probes may take to show that replicas which have become ready serve."""
+TOGETHER_S = 60.0
+"""A provider's regions that fail within this time of each other are one fault."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,6 +60,8 @@ class OutagePlace:
     drain_may_hurt: bool = False
     moved_at: str | None = None
     """When the move ended, if later runs may only have added to it."""
+    provider: str = ""
+    """The provider that is lost as a whole, if one command can still move all its regions."""
 
 
 def automation_hold(status: Status) -> str:
@@ -145,7 +150,42 @@ def outages(status: Status) -> list[OutagePlace]:
             found.append(_outage(status, f"region/{region}", here))
         else:
             found += [_outage(status, f"cluster/{item['name']}", [item]) for item in here]
+    for provider, clusters in lost_providers(status).items():
+        own = [outage for outage in found if not clusters.isdisjoint(outage.clusters)]
+        moving = any(
+            outage.over or (outage.run and outage.run["state"] in (*UNFINISHED_STATES, "done"))
+            for outage in own
+        )
+        if not moving and all(clusters.issuperset(outage.clusters) for outage in own):
+            found = [replace(outage, provider=provider) if outage in own else outage for outage in found]
     return found + list(_application_outages(status, {item["name"] for item in lost}))
+
+
+def lost_providers(status: Status) -> dict[str, set[str]]:
+    """The clusters of each provider that has lost all its regions together. It has several, and is not the whole fleet."""
+    by_provider: dict[str, list[ClusterRow]] = {}
+    for cluster in status["clusters"]:
+        if reachable(cluster) and not cluster.get("witness"):
+            by_provider.setdefault(cluster["provider"], []).append(cluster)
+    lost = {}
+    for provider, clusters in by_provider.items():
+        if len(by_provider) == 1 or any(cluster["verdict"] not in NOT_SERVING for cluster in clusters):
+            continue
+        starts = [seconds_of(cluster.get("unserved_since") or cluster["since"]) for cluster in clusters]
+        if len({cluster["region"] for cluster in clusters}) > 1 and max(starts) - min(starts) <= TOGETHER_S:
+            lost[provider] = {cluster["name"] for cluster in clusters}
+    return lost
+
+
+def provider_outage(status: Status, provider: str) -> OutagePlace:
+    """The outages of one of the `lost_providers`, as one."""
+    names = lost_providers(status)[provider]
+    clusters = [cluster for cluster in status["clusters"] if cluster["name"] in names]
+    return replace(
+        _outage(status, f"provider/{provider}", clusters),
+        confirmed=any(cluster["confirmed"] for cluster in clusters),
+        provider=provider,
+    )
 
 
 def _outage(status: Status, domain: str, clusters: Sequence[ClusterRow]) -> OutagePlace:

@@ -71,6 +71,8 @@ class Scopes:
 
     def of(self, condition: Condition) -> Scope:
         code, subject = condition.key
+        if code == "lone-dissenter":  # its subject is VANTAGE/PLACE
+            subject = subject.partition("/")[2]
         first = subject.partition("/")[0]
         if (run := self._runs.get(subject)) is not None:
             return replace(self.of_domain(run["domain"]), applications=tuple(run["applications"]))

@@ -13,7 +13,7 @@ from failover.cli import exit_codes
 from failover.cli.actions import history, incidents
 from failover.cli.exit_codes import Stop
 from failover.cli.render import Format
-from failover.dashboard.incident_report import incident_report, outcome_word, with_estimated_miss
+from failover.dashboard.incident_report import incident_report, outcome_word, with_estimates
 from failover.execution.drills import wording
 from failover.execution.drills.report import objective_results
 from failover.model.codec import to_plain
@@ -212,11 +212,11 @@ def test_an_unmeasured_rto_is_missed_if_clients_failed_for_longer(bad_release: A
     short, long = objective_results(
         [Recovery(application=ApplicationName("shop"), rto_s=one) for one in (60, 600)], []
     )
-    missed = with_estimated_miss(short, made)
+    missed, unknown = with_estimates([short, long], status["incidents"][0], status["at"])
     assert (missed.kept, missed.total_s) == (False, made.estimated_failing_s)
     assert wording.total(missed) != "unknown"
     assert wording.parts(missed).startswith("estimated")
-    assert with_estimated_miss(long, made) == long
+    assert (unknown.kept, unknown.total_s) == (None, None)
 
 
 def test_replacement_replicas_stay_open_after_a_restore(capsys: pytest.CaptureFixture[str]) -> None:

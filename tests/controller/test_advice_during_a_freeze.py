@@ -1,4 +1,4 @@
-"""While two of three regions are down, the commands that `status` offers bring the clients to the third."""
+"""While two of three regions are down, the command that `status` offers brings the clients to the third."""
 
 from failover.controller.decisions.offered_commands import request_of_command
 from failover.lab.virtual import run_virtual
@@ -8,23 +8,22 @@ from tests.support.adaptive_fleet import WEST, adaptive, an_adaptive_fleet
 from tests.support.policies import policy
 
 
-def test_status_offers_evacuations_instead_of_resuming() -> None:
+def test_status_offers_an_evacuation_instead_of_resuming() -> None:
     async def story() -> None:
         fleet = await an_adaptive_fleet(adaptive(confirm_s=10, traffic=policy().applications[0].traffic))
 
         def offered() -> list[str]:
-            status = fleet.controller.status()
+            status = fleet.controller.conditions.fresh_status()
             conditions = conditions_of(status, fleet.context.now().wall.timestamp())
             return [one.command for one in causes_of(status, conditions)]
 
         for name in ("north-1", "south-1"):
             fleet.kill_cluster(name)
         await fleet.clock.sleep(30)
-        assert [one.split()[1] for one in offered()] == ["evacuate", "evacuate"]
-        for _ in range(2):
-            await fleet.clock.sleep(60)
-            answer = await fleet.ask(**request_of_command(offered()[0]))
-            await fleet.ended(answer["run"])
+        assert [one.split()[1:3] for one in offered()] == [["evacuate", "provider/alpha"]]
+        await fleet.clock.sleep(60)
+        answer = await fleet.ask(**request_of_command(offered()[0]))
+        await fleet.ended(answer["run"])
         assert fleet.held.answered == (WEST,)
 
     run_virtual(story())

@@ -34,12 +34,14 @@ def sentence(fleet: FakeFleet, code: str) -> str:
 
 
 @pytest.mark.parametrize("mode", [Mode.AUTO, Mode.APPROVE, Mode.RECOMMEND])
-def test_a_region_that_flaps_pages_once_and_once_for_each_decision(mode: Mode) -> None:
+def test_a_region_that_flaps_pages_once_and_once_for_each_later_decision(mode: Mode) -> None:
     async def story() -> None:
         fleet = await many_applications(12, mode, Timing())
         decisions = await flap_three_times(fleet, down_s=70, up_s=90)
         pages = fleet.receivers.pages("pager")
-        assert (pages[0], len(pages), decisions > 0) == (INCIDENT, 1 + decisions, mode is Mode.APPROVE), pages
+        assert (pages[0], len(pages), decisions > 0) == (INCIDENT, max(1, decisions), mode is Mode.APPROVE), (
+            pages
+        )
         assert ("pager", f"failover/test/{INCIDENT}") in fleet.receivers.open, "north is held down"
         await fleet.clock.sleep(60)
         await fleet.controller.command({**PERSON, "verb": "ack"})

@@ -75,6 +75,20 @@ def test_a_region_that_was_lost_long_ago_swallows_no_new_fault() -> None:
     assert history.at(3600, NORTH, SHOP) == [[NORTH.key], [SHOP.key]]
 
 
+@pytest.mark.parametrize(("again_s", "incidents"), [(300, 1), (1300, 2)])
+def test_a_cause_that_ended_long_ago_returns_as_a_new_incident(again_s: int, incidents: int) -> None:
+    history = History()
+    history.at(0, NORTH)
+    history.at(120, NORTH, SHOP)
+    history.at(240, NORTH)
+    for second in (again_s, again_s + 1):
+        assert len(history.at(second, NORTH, SHOP)) == incidents
+    assert [row["until"] for row in history.rows[0]["causes"]] == [
+        None,
+        time_of(240) if incidents > 1 else None,
+    ]
+
+
 def test_a_warning_neither_opens_an_incident_nor_keeps_one_open() -> None:
     history, warning = History(), cause(SHOP.key, "shop", code="uneven", severity=Severity.WARN)
     assert not history.at(0, warning)

@@ -6,7 +6,7 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.suggestions import no_such
 from failover.cli.views.incidents import write_incident_report, write_incidents
-from failover.dashboard.incident_report import IncidentReport, incident_report, with_estimated_miss
+from failover.dashboard.incident_report import IncidentReport, incident_report, with_estimates
 from failover.execution.drills.report import ObjectiveResult
 from failover.model.codec import to_plain
 from failover.model.traffic_history import TrafficHistory
@@ -33,8 +33,7 @@ def show_incidents(place: Place, limit: int, output: render.Format) -> None:
 
 
 def show_incident_report(place: Place, name: str | None, output: render.Format) -> None:
-    made, history = _read_report(place, name)
-    objectives = _objectives(place, made)
+    made, history, objectives = _read_report(place, name)
     traffic = [
         {"application": application, "cluster": cluster, "points": [one._asdict() for one in points]}
         for (application, cluster), points in history.series.items()
@@ -46,22 +45,20 @@ def show_incident_report(place: Place, name: str | None, output: render.Format) 
 def write_incident_page(place: Place, name: str | None) -> None:
     from failover.dashboard.pages import incident_page
 
-    made, history = _read_report(place, name)
-    objectives = _objectives(place, made)
+    made, history, objectives = _read_report(place, name)
     write_page(incident_page(made, history, objectives), made.incident)
 
 
-def _objectives(place: Place, made: IncidentReport) -> list[ObjectiveResult]:
-    measured = objective_results_of(place, [one.id for one in made.runs])
-    return [with_estimated_miss(one, made) for one in measured]
-
-
-def _read_report(place: Place, name: str | None) -> tuple[IncidentReport, TrafficHistory]:
+def _read_report(
+    place: Place, name: str | None
+) -> tuple[IncidentReport, TrafficHistory, list[ObjectiveResult]]:
     with place.reader() as reader:
         status = status_in(reader, clock.now())
         row = _find_incident(_incidents_in(status), name)
         history = incident_traffic(reader, row)
-        return incident_report(row, status, history, incident_entries(reader, row)), history
+        made = incident_report(row, status, history, incident_entries(reader, row))
+    measured = objective_results_of(place, [run.id for run in made.runs])
+    return made, history, with_estimates(measured, row, status["at"])
 
 
 def _incidents_in(status: Status) -> list[IncidentRow]:

@@ -13,7 +13,7 @@ from failover.model.reasons import Refusal
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 from failover.model.traffic_history import SharePlace, SharePoint
 from failover.paging.page_gauge import PageGauge
-from failover.status.causes import IncidentCause, causes_of
+from failover.status.causes import IncidentCause, causes_by_region
 from failover.status.condition import Condition, Severity
 from failover.status.conditions import conditions_of
 from failover.status.database_rows import DatabaseRow
@@ -90,7 +90,7 @@ class ConditionWatch:
             status["refusing_rules"] = {command: why.code for command, why in refused.items()}
             status["needed_overrides"] = {command: list(why.to_override) for command, why in refused.items()}
             found = conditions_of(status, began.wall.timestamp())
-        causes = causes_of(status, found)
+        causes = causes_by_region(status, found)
         self.incidents.advance(status, causes)
         self.pages = self.pages if acting else PageGauge()
         if acting:

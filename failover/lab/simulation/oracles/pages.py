@@ -155,10 +155,16 @@ def _alert_key(key: str) -> str:
     return key.split("/", 2)[2]
 
 
+def names_provider(title: str, provider: str) -> bool:
+    """Whether a page's title says that this provider is lost."""
+    return title.startswith(f"Provider {provider} (")
+
+
 def confirmed_losses(world: SimulatedWorld) -> Iterator[tuple[str, str]]:
     """Yield (controller, region) for each cluster whose confirmed loss must page as `incident/REGION`.
 
-    A fault that has healed need not, nor one that has paged under another key before it was confirmed.
+    A fault that has healed need not, nor one that has paged under another key before it was confirmed. Nor need a
+    region for which the page about its lost provider is open.
     """
     process = world.acting
     if (
@@ -171,11 +177,11 @@ def confirmed_losses(world: SimulatedWorld) -> Iterator[tuple[str, str]]:
             if verdict.subject.application is None and verdict.kind.no_longer_serves and verdict.confirmed:
                 cluster = verdict.subject.cluster
                 region = world.full_policy.fleet.region_of[cluster]
-                codes = {
-                    one.code
-                    for one in process.controller.notifications.open_alerts
-                    if one.cause == f"region/{region}"
-                }
+                opened = process.controller.notifications.open_alerts
+                provider = world.full_policy.fleet.cluster(cluster).provider
+                if any(region in one.regions[1:] and names_provider(one.title, provider) for one in opened):
+                    continue
+                codes = {one.code for one in opened if one.cause == f"region/{region}"}
                 lasts = world.was_failing_within(cluster, "", 2.0) or world.blind_vantages(cluster)
                 if "incident" in codes or (
                     lasts and all(kind_of(one).part not in FAULT_PARTS for one in codes)

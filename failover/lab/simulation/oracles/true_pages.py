@@ -21,7 +21,7 @@ from failover.paging.alert import CHANGED_NOTE, CLEARING_NOTE, UNCHECKED_NOTE
 from failover.status.table import NOTICES
 
 from .base import FAILURES, Oracle, Runs, correlated_limit
-from .pages import PagesArrive, confirmed_losses
+from .pages import PagesArrive, confirmed_losses, names_provider
 
 NEVER = float("-inf")
 NON_PAGING_CODES = frozenset(
@@ -141,7 +141,11 @@ class PagesAreTrue(Oracle):
 
         match message.code:
             case "incident":
-                return held("lost", message.subject.removeprefix("region/"))
+                clusters = self.world.full_policy.fleet.clusters
+                named = {entry.region for entry in clusters if names_provider(message.title, entry.provider)}
+                return all(
+                    held("lost", region) for region in (message.subject.removeprefix("region/"), *named)
+                )
             case "not-judged":
                 return held("uncertain", message.subject)
             case "frozen":

@@ -1,0 +1,69 @@
+"""Says why applications lack replicas: they cannot start, or no cluster has room for them."""
+
+from collections import Counter
+from collections.abc import Collection
+from typing import NamedTuple
+
+from failover.model.reasons import SHORTAGES
+from failover.model.text import counted, join_abbreviated, one_line
+from failover.status.document import Status, WaitingRow
+from failover.status.waiting import kubernetes_reason
+
+NAMED, EVIDENCE_MAX = 3, 160
+UNPLACED = "cannot be placed"
+"""A run's `missing` has these words if no cluster had room for some of its replicas."""
+
+
+class MissingReplicas(NamedTuple):
+    """`fact`: a clause such as `8 replicas cannot start in south-1: exceeded quota`. `evidence`: a sentence, or ""."""
+
+    fact: str
+    evidence: str = ""
+
+
+def missing_replicas(
+    status: Status, applications: Collection[str], lost_clusters: Collection[str] = ()
+) -> MissingReplicas | None:
+    """The replicas that will not come by themselves. None if nothing is missing, or the replicas are merely starting.
+
+    Pods that cannot start also keep the planner from placing more in their cluster. So an application with such pods
+    counts only as unable to start, which is the reason that a person can repair.
+    """
+    without_room = {refusal["application"] for refusal in status["refusals"] if refusal["code"] in SHORTAGES}
+    latest_runs = {name: run for run in status["runs"] for name in run["applications"]}
+    without_room |= {name for name, run in latest_runs.items() if UNPLACED in run.get("missing", "")}
+    stuck = unplaced = 0
+    waiting: list[tuple[str, WaitingRow]] = []
+    for application in status["applications"]:
+        missing = application["wanted"] - application["ready"]
+        if application["name"] not in applications or missing <= 0:
+            continue
+        rows = [
+            (place["cluster"], row)
+            for place in application["clusters"]
+            if place["serves"] and place["cluster"] not in lost_clusters
+            for row in place.get("waiting", ())
+        ]
+        waiting += rows
+        stuck += min(missing, sum(row["replicas"] for _, row in rows))
+        if not rows and application["name"] in without_room and lost_clusters:
+            elsewhere = (place for place in application["clusters"] if place["serves"])
+            unplaced += max(0, application["wanted"] - sum(place["wanted"] or 0 for place in elsewhere))
+    facts, evidence = [], ""
+    if stuck:
+        reasons = Counter(_short_reason(row) for _, row in waiting)
+        clusters = join_abbreviated(sorted({cluster for cluster, _ in waiting}), NAMED)
+        facts.append(
+            f"{counted(stuck, 'replica')} cannot start in {clusters}: {join_abbreviated(reasons, 2)}"
+        )
+        cluster, row = waiting[0]
+        if row["message"]:
+            evidence = f"{cluster} reports: {one_line(kubernetes_reason(row), EVIDENCE_MAX).rstrip('.')}."
+    if unplaced:
+        facts.append(f"{counted(unplaced, 'replica')} {UNPLACED}: no cluster is known to have capacity")
+    return MissingReplicas("; ".join(facts), evidence) if facts else None
+
+
+def _short_reason(row: WaitingRow) -> str:
+    """Kubernetes gives a quota the reason `FailedCreate`, which says nothing."""
+    return "exceeded quota" if row["cause"] == "quota" else row["reason"] or row["cause"]
