@@ -1,6 +1,7 @@
 """Words a cause for the person on call: the fault with its evidence, what automation does, and the one command to type."""
 
 from collections import Counter
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from failover.model.text import capitalised, join_abbreviated, one_line, without_name
@@ -64,12 +65,16 @@ def is_cluster_loss(condition: Condition) -> bool:
     return condition.code == "loss" and "@" not in condition.subject
 
 
-def summary_of(status: Status, facts: CauseFacts) -> str:
-    """One line, such as `shop fails in every cluster: HTTP 500 for /`."""
+def summary_of(clauses: Iterable[str]) -> str:
+    return one_line("; ".join(clauses), SUMMARY_MAX)
+
+
+def clauses_of(status: Status, facts: CauseFacts) -> tuple[str, ...]:
+    """The fault, such as `shop fails in every cluster: HTTP 500 for /`, and then its consequences."""
     clauses = [_failure_summary(status, facts) or _brief(facts.lead)]
     if facts.missing:
-        # "and was evacuated" would say that the work is done.
-        clauses = [clauses[0].partition(" and ")[0], facts.missing.fact]
+        # A loss's summary ends with "and was evacuated", which would say that the work is done.
+        clauses = [facts.lead.fault or clauses[0], facts.missing.fact]
     if scaled_down := _scaled_to_zero(facts):
         clauses.append(scaled_down.fact)
     if facts.lead.kind.part is CausePart.API_SERVER:
@@ -101,7 +106,7 @@ def summary_of(status: Status, facts: CauseFacts) -> str:
             if one.kind.part is CausePart.DATABASE and one.rank is Rank.OUTAGE
         ]
     clauses += [one.summary for one in _stranded_cron_jobs(facts)]
-    return one_line("; ".join(clauses), SUMMARY_MAX)
+    return tuple(clauses)
 
 
 def _scaled_to_zero(facts: CauseFacts) -> ScaledToZero | None:

@@ -9,7 +9,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
 from failover.status.attribution import FaultAttribution, ScopedCondition
-from failover.status.cause_texts import REQUESTS_FAIL, CauseFacts, advice_for, is_cluster_loss, summary_of
+from failover.status.cause_texts import (
+    REQUESTS_FAIL,
+    CauseFacts,
+    advice_for,
+    clauses_of,
+    is_cluster_loss,
+    summary_of,
+)
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.document import Status
@@ -36,6 +43,8 @@ class IncidentCause:
     """The worst of its conditions."""
     summary: str
     """One line with the evidence, without a full stop."""
+    clauses: tuple[str, ...] = ()
+    """The parts of the summary: the fault, then its consequences."""
     doing: str = ""
     """What automation does or waits for, in whole sentences."""
     command: str = ""
@@ -101,15 +110,15 @@ def as_one_cause(status: Status, together: Sequence[IncidentCause]) -> IncidentC
         cluster["provider"] for cluster in status["clusters"] if cluster["name"] in first.clusters
     )
     regions = _sorted(region for cause in together for region in cause.regions)
-    state = first.summary.partition("; ")[0].partition(" is ")[2]
-    consequences = dict.fromkeys(clause for cause in together for clause in cause.summary.split("; ")[1:])
+    place = f"provider {provider} ({join_abbreviated(regions, 3)})"
+    fault = first.clauses[0].replace(first.lead.subject.replace("/", " "), place, 1)
+    clauses = (fault, *dict.fromkeys(clause for cause in together for clause in cause.clauses[1:]))
     return replace(
         first,
         symptoms=tuple(other for cause in together for other in cause.conditions if other is not first.lead),
         severity=min((cause.severity for cause in together), key=SEVERITIES.index),
-        summary="; ".join(
-            (f"provider {provider} ({join_abbreviated(regions, 3)}) is {state}", *consequences)
-        ),
+        summary=summary_of(clauses),
+        clauses=clauses,
         since=min(filter(None, (cause.since for cause in together)), key=seconds_of, default=None),
         applications=_sorted(name for cause in together for name in cause.applications),
         clusters=_sorted(name for cause in together for name in cause.clusters),
@@ -206,13 +215,14 @@ def _cause(
         else None,
     )
     severity = min((one.severity for one, _ in group), key=SEVERITIES.index)
-    advice = advice_for(status, facts)
+    advice, clauses = advice_for(status, facts), clauses_of(status, facts)
     return IncidentCause(
         key=key,
         lead=lead,
         symptoms=symptoms,
         severity=severity,
-        summary=summary_of(status, facts),
+        summary=summary_of(clauses),
+        clauses=clauses,
         doing=advice.doing,
         command=advice.command,
         runbook=advice.runbook,

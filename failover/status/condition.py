@@ -38,6 +38,8 @@ class Condition:
     """Replaces the runbook of its code."""
     brief: str = ""
     """Replaces a long `sentence` in a page, which is read on a phone."""
+    fault: str = ""
+    """For a loss: its `summary` without what has been done about it."""
 
     @classmethod
     def of(

@@ -509,6 +509,8 @@ class RunRow(TypedDict):
     next_command: NotRequired[str]
     refused_by: NotRequired[list[str]]
     """The DNS zones that refused its changes, if no other change has failed."""
+    unplaced: NotRequired[list[str]]
+    """The applications for some of whose replicas its plan found no room."""
     actor: str
     reason: str
     overrides: list[str]

@@ -10,8 +10,6 @@ from failover.status.document import Status, WaitingRow
 from failover.status.waiting import kubernetes_reason
 
 NAMED, EVIDENCE_MAX = 3, 160
-UNPLACED = "cannot be placed"
-"""A run's `missing` has these words if no cluster had room for some of its replicas."""
 
 
 class MissingReplicas(NamedTuple):
@@ -31,7 +29,7 @@ def missing_replicas(
     """
     without_room = {refusal["application"] for refusal in status["refusals"] if refusal["code"] in SHORTAGES}
     latest_runs = {name: run for run in status["runs"] for name in run["applications"]}
-    without_room |= {name for name, run in latest_runs.items() if UNPLACED in run.get("missing", "")}
+    without_room |= {name for name, run in latest_runs.items() if name in run.get("unplaced", ())}
     stuck = unplaced = 0
     waiting: list[tuple[str, WaitingRow]] = []
     for application in status["applications"]:
@@ -60,7 +58,7 @@ def missing_replicas(
         if row["message"]:
             evidence = f"{cluster} reports: {one_line(kubernetes_reason(row), EVIDENCE_MAX).rstrip('.')}."
     if unplaced:
-        facts.append(f"{counted(unplaced, 'replica')} {UNPLACED}: no cluster is known to have capacity")
+        facts.append(f"{counted(unplaced, 'replica')} cannot be placed: no cluster is known to have capacity")
     return MissingReplicas("; ".join(facts), evidence) if facts else None
 
 

@@ -51,7 +51,8 @@ PLAIN_VERDICTS = {
     "ISOLATED": "cut off from clients (it still sends heartbeats)",
 }
 COMMANDS = {"evacuation": "evacuate", "drain": "drain", "failback": "failback"}
-_REASON_ENDS = re.compile(r"; | \(rule `|(?<=\d): ")
+_CLAUSE_ENDS = re.compile(r"; | \(\w+ `|(?<=\d): ")
+"""A reason's first clause ends at a semicolon, at the name of its rule, or where evidence follows a limit."""
 
 
 def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> Iterator[Condition]:
@@ -69,6 +70,7 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
         if outage.cause and not outage.idle:
             details = f"Its probe fails: {outage.cause}. {details}"
         state = "DOWN" if outage.application else PLAIN_VERDICTS.get(outage.verdict, outage.verdict)
+        fault = f"{outage.name} is {state}"
         if outage.over:
             state += f" and {describe_outage_end(outage, now)}"
         if outage.idle and outage.run is None:
@@ -94,7 +96,9 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
             state=state,
         )
         yield replace(
-            loss, sentence=f"{loss.summary}. {details}".strip() + missing_hosts_note(status, outage.clusters)
+            loss,
+            fault=fault,
+            sentence=f"{loss.summary}. {details}".strip() + missing_hosts_note(status, outage.clusters),
         )
 
 
@@ -350,7 +354,7 @@ def _refused_move(
 
 def _in_brief(summary: str, reasons: list[str]) -> str:
     """A short sentence for each of the first reasons: its first clause, without the rule's name or a list of evidence."""
-    clauses = list(dict.fromkeys(one_line(_REASON_ENDS.split(reason)[0], REASON_MAX) for reason in reasons))
+    clauses = list(dict.fromkeys(one_line(_CLAUSE_ENDS.split(reason)[0], REASON_MAX) for reason in reasons))
     first, *others = clauses[:REASONS_PAGED]
     more = f" {counted(len(clauses) - REASONS_PAGED, 'more reason')}: `failover status -o wide`."
     return (

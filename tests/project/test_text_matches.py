@@ -52,6 +52,7 @@ ALLOWED = {
     "lab/director.py": ("older-vantage:", "unmeasured:"),
     "lab/simulation/databases/people.py": ("f'{name}: stop it by hand'",),
     "lab/simulation/oracles/objects.py": ("ORDER_MAY_BE_STORED",),
+    "lab/simulation/oracles/pages.py": ("f'Provider {provider} ('",),
     "lab/simulation/oracles/true_pages.py": ("CLEARING_NOTE", "again and again"),
     "lab/simulation/player.py": (" is ",),
 }

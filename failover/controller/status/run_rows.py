@@ -53,6 +53,7 @@ def run_row(
         "missing": outcome.summary,
         "next_command": outcome.next_command,
         "refused_by": _refusing_zones(run) if done < len(changing) else [],
+        "unplaced": [part.application for part in run.plan.applications if part.unplaced],
         "actor": run.actor,
         "reason": run.reason,
         "overrides": list(run.plan.overrides),
