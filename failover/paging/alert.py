@@ -64,7 +64,7 @@ def alert_key(code: str, subject: str, severity: Severity) -> str:
 
 def alert_for_condition(condition: Condition, applications: tuple[str, ...] = ()) -> PagingAlert:
     """Build the alert for one condition."""
-    sentence = one_line(condition.brief or condition.sentence, SENTENCE_MAX)
+    sentence = one_line(condition.sentence, SENTENCE_MAX)
     title = one_line(condition.summary or sentence.split(". ")[0].rstrip(".:"), TITLE_MAX)
     return PagingAlert(
         key=alert_key(condition.code, condition.subject, condition.severity),

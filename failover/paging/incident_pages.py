@@ -23,7 +23,6 @@ from failover.paging.alert import (
     as_outdated,
 )
 from failover.paging.page_texts import (
-    is_about_capacity,
     is_cluster_outage,
     left_to_people,
     who_is_hurt,
@@ -35,6 +34,7 @@ from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.document import RunRow, Status
 from failover.status.incident_rows import IncidentRow
 from failover.status.kind import CausePart, PersonNeeded
+from failover.status.missing_replicas import is_about_capacity
 from failover.status.outages import TOGETHER_S, automation_hold, domains_of
 from failover.status.scopes import Scopes
 from failover.status.table import kind_of
@@ -177,7 +177,7 @@ class IncidentPager:
         if (
             self._is_lost(cause)
             and first.code == "loss"
-            and not any(_part(one) in FAULT_PARTS for one in own)
+            and not any(_part(page) in FAULT_PARTS and not _is_earlier_doubt(page, cause) for page in own)
         ):
             return first
         if not _is_service_fault(cause):
@@ -210,7 +210,7 @@ class IncidentPager:
         )
         if cause.lacks_replicas and any(page.runbook == "not-enough-room" for page in own):
             # The page has named the shortage. Only failing clients or another obstacle are news.
-            news = [one for one in asking if not is_about_capacity(self._status, one)]
+            news = [one for one in asking if not is_about_capacity(self._status, one, cause.clusters)]
             return next((one for one in news if self._row["lasting"] or one.code not in SHORTAGE_CODES), None)
         return next(iter(asking), None)
 
@@ -284,7 +284,7 @@ class IncidentPager:
     def _needs_help(self, cause: IncidentCause, condition: Condition) -> bool:
         """A page about missing replicas asks for no decision, so it must not stand for clients that fail later."""
         return _asks_for_help(condition) and not (
-            cause.lacks_replicas and is_about_capacity(self._status, condition)
+            cause.lacks_replicas and is_about_capacity(self._status, condition, cause.clusters)
         )
 
     def _expects_approval(self, cause: IncidentCause) -> bool:
@@ -407,6 +407,12 @@ def _is_about(page: PagingAlert, cause: IncidentCause) -> bool:
     if page.cause or page.code == INCIDENT:
         return cause.key == (page.cause or page.subject)
     return any(one.key == (page.code, page.subject) for one in cause.conditions)
+
+
+def _is_earlier_doubt(page: PagingAlert, loss: IncidentCause) -> bool:
+    """Whether the page reported a broken network path, and the region served for a while before it was lost."""
+    lasted_s = seconds_of(loss.lead.since) - seconds_of(page.since)
+    return page.code in ("path-problem", "lone-dissenter") and lasted_s > TOGETHER_S
 
 
 def _names_loss(status: Status, page: PagingAlert, cause: IncidentCause) -> bool:

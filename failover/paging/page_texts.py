@@ -5,13 +5,13 @@ from collections.abc import Iterator, Sequence
 from failover.model.text import capitalised, join_abbreviated, one_line
 from failover.model.values import replace
 from failover.paging.alert import SENTENCE_MAX, TITLE_MAX, PagingAlert
-from failover.status.causes import CAPACITY_RULES, IncidentCause, as_one_cause, lost_together
-from failover.status.condition import Condition, Severity
+from failover.status.causes import IncidentCause, as_one_cause, lost_together
+from failover.status.condition import Condition, Rank, Severity
 from failover.status.document import Status
 from failover.status.incident_rows import IncidentRow
 from failover.status.kind import CausePart, PersonNeeded
-from failover.status.of_outages import EXPLAINED_REFUSALS
-from failover.status.outages import automation_hold, standing_refusals
+from failover.status.missing_replicas import is_about_capacity
+from failover.status.outages import automation_hold
 
 NAMED = 3
 
@@ -68,12 +68,15 @@ def _evidence(status: Status, cause: IncidentCause, page: PagingAlert) -> Iterat
         if cause.lead.summary not in cause.summary and len(cause.regions) < 2 and not cause.lacks_replicas:
             yield f"{cause.lead.summary}."
         clusters = [one for one in status["clusters"] if one["name"] in cause.clusters]
-        for cluster in clusters[:NAMED]:
+        # The clusters of a lost provider all have the same story.
+        for cluster in sorted(clusters, key=lambda row: not row["confirmed"])[
+            : 1 if cause.regions[1:] else NAMED
+        ]:
             name, sentence = cluster["name"], cluster["sentence"]
             yield f"{sentence}." if name in sentence else f"{name}: {sentence}."
     for one in cause.conditions:
         asks = one.kind.person is PersonNeeded.ALWAYS and cause.command in one.commands
-        if cause.lacks_replicas and is_about_capacity(status, one):
+        if cause.lacks_replicas and is_about_capacity(status, one, cause.clusters):
             continue  # the title says it in fewer words
         if (
             one is cause.lead
@@ -81,16 +84,6 @@ def _evidence(status: Status, cause: IncidentCause, page: PagingAlert) -> Iterat
             or one.key == (page.code, page.subject)
         ) and not is_cluster_outage(one):
             yield one.brief or one.sentence
-
-
-def is_about_capacity(status: Status, condition: Condition) -> bool:
-    """Whether the condition reports nothing but a failover's lack of capacity."""
-    if condition.code not in ("refused", "run-partial"):
-        return False
-    return {refusal["code"] for refusal in standing_refusals(status)} <= {
-        *CAPACITY_RULES,
-        *EXPLAINED_REFUSALS,
-    }
 
 
 def is_cluster_outage(condition: Condition) -> bool:
@@ -121,7 +114,7 @@ def _expected_moves(status: Status, cause: IncidentCause, *, refused: bool) -> I
         yield "Automation has not moved these clients."
     if not is_cluster_outage(cause.lead):
         return
-    if not refused and (names := left_to_people(status, cause)):
+    if not refused and cause.lead.rank is not Rank.MOVED and (names := left_to_people(status, cause)):
         yield f"Automation does not move {join_abbreviated(names)}: you must start the failover manually."
     for one in status.get("databases", ()):
         if one["writer"] in cause.clusters and one["applications"]:

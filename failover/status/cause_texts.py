@@ -10,7 +10,7 @@ from failover.status.condition import Condition, Rank, Severity
 from failover.status.document import ApplicationRow, FailureRow, RefusalRow, Status
 from failover.status.failback_readiness import rebuilt_note
 from failover.status.kind import CausePart, PersonNeeded
-from failover.status.missing_replicas import MissingReplicas
+from failover.status.missing_replicas import MissingReplicas, has_clients, is_about_capacity
 from failover.status.of_applications import STOP_REVERTS, reverted_applications, sync_after_revert
 from failover.status.of_cron_jobs import CRON_JOB_STRANDED
 from failover.status.of_databases import NO_WRITER
@@ -255,13 +255,10 @@ def _missing_replicas_advice(status: Status, facts: CauseFacts) -> CauseAdvice |
     lead, request = facts.lead, facts.request
     if facts.missing is None or not is_cluster_loss(lead) or lead.commands or facts.zone:
         return None
-    if request is not None and request.code not in ("refused", "run-partial"):
+    if request is not None and not is_about_capacity(status, request, facts.clusters):
         return None
-    doing = (
-        "Its clients were moved, and fewer replicas now carry them."
-        if lead.rank is Rank.MOVED
-        else lead.doing
-    )
+    moved = not has_clients(status, facts.clusters)
+    doing = "Its clients were moved, and fewer replicas now carry them." if moved else lead.doing
     command = "failover runbook not-enough-room"
     if request is not None and request.commands:
         if request.code == "refused":  # a cordon is in the way

@@ -21,7 +21,7 @@ from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import SEVERITIES
 from failover.status.document import Status
 from failover.status.kind import CausePart, PersonNeeded
-from failover.status.missing_replicas import missing_replicas
+from failover.status.missing_replicas import has_clients, is_about_capacity, missing_replicas
 from failover.status.outages import MOVES_AWAY, lost_providers
 from failover.status.scopes import Scopes
 from failover.status.times import seconds_of
@@ -232,7 +232,7 @@ def _cause(
         clusters=clusters,
         regions=_sorted(one["region"] for one in status["clusters"] if one["name"] in clusters),
         decision=_decision(facts) if severity is Severity.PAGE else "",
-        blocks_failover=_blocks_failover(facts, faults),
+        blocks_failover=_blocks_failover(status, facts, faults),
         blocked_by=zone if lead.kind.part in REQUESTS_FAIL else "",
         planned_wait=bool(facts.request and facts.request.code in PLANNED_WAITS) and not _is_held(facts),
         lacks_replicas=facts.missing is not None,
@@ -295,7 +295,7 @@ def _is_held(facts: CauseFacts) -> bool:
     return any(one.rank in (Rank.HELD, Rank.JOURNAL, Rank.PAUSED) for one in (facts.lead, *facts.symptoms))
 
 
-def _blocks_failover(facts: CauseFacts, faults: FaultAttribution) -> bool:
+def _blocks_failover(status: Status, facts: CauseFacts, faults: FaultAttribution) -> bool:
     if facts.lead.kind.part is CausePart.ZONE:
         return facts.key == facts.zone
     if _is_held(facts):
@@ -307,8 +307,9 @@ def _blocks_failover(facts: CauseFacts, faults: FaultAttribution) -> bool:
         or faults.failing.keys().isdisjoint(facts.applications)
     ):
         return False
-    if facts.lead.rank is Rank.MOVED and facts.request.code == "refused":
-        return False  # the clients have moved, and only replicas are missing
+    if facts.missing and is_about_capacity(status, facts.request, facts.clusters):
+        # Once the clients have moved, only replicas are missing.
+        return facts.request.shown is Shown.TASK and has_clients(status, facts.clusters)
     return facts.request.shown is Shown.TASK and facts.request.kind.part in (
         CausePart.RESPONSE,
         CausePart.DATABASE,

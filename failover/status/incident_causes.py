@@ -41,6 +41,7 @@ def recorded_causes(
 def _row_of(cause: IncidentCause, at: str, down: set[str], *, minor: bool) -> IncidentCauseRow:
     part = cause.lead.kind.part
     lost = part is CausePart.LOSS and cause.key.startswith("region/")
+    settled = cause.lead.rank is Rank.MOVED and not cause.lacks_replicas
     return IncidentCauseRow(
         key=cause.key,
         summary=cause.summary,
@@ -48,7 +49,7 @@ def _row_of(cause: IncidentCause, at: str, down: set[str], *, minor: bool) -> In
         until=None,
         minor=minor,
         errors_in=list(cause.clusters) if part in REQUESTS_FAIL and not (lost or minor) else [],
-        down=lost and cause.lead.rank is not Rank.MOVED and set() < set(cause.clusters) <= down,
+        down=lost and not settled and set() < set(cause.clusters) <= down,
     )
 
 

@@ -6,7 +6,10 @@ from typing import NamedTuple
 
 from failover.model.reasons import SHORTAGES
 from failover.model.text import counted, join_abbreviated, one_line
+from failover.status.condition import Condition
 from failover.status.document import Status, WaitingRow
+from failover.status.of_outages import EXPLAINED_REFUSALS
+from failover.status.outages import standing_refusals
 from failover.status.waiting import kubernetes_reason
 
 NAMED, EVIDENCE_MAX = 3, 160
@@ -60,6 +63,21 @@ def missing_replicas(
     if unplaced:
         facts.append(f"{counted(unplaced, 'replica')} cannot be placed: no cluster is known to have capacity")
     return MissingReplicas("; ".join(facts), evidence) if facts else None
+
+
+def has_clients(status: Status, clusters: Collection[str]) -> bool:
+    """Whether DNS still sends the clients of any application to these clusters."""
+    places = (place for application in status["applications"] for place in application["clusters"])
+    return any(place["cluster"] in clusters and place.get("published") for place in places)
+
+
+def is_about_capacity(status: Status, condition: Condition, lost_clusters: Collection[str]) -> bool:
+    """Whether the condition reports nothing but a failover's lack of capacity. A move that is held back is more than that."""
+    if condition.code not in ("refused", "run-partial", "not-moved"):
+        return False
+    if condition.code == "not-moved" and has_clients(status, lost_clusters):
+        return False
+    return {refusal["code"] for refusal in standing_refusals(status)} <= {*SHORTAGES, *EXPLAINED_REFUSALS}
 
 
 def _short_reason(row: WaitingRow) -> str:

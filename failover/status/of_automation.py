@@ -76,7 +76,10 @@ def controller_conditions(status: Status, now: float) -> Iterator[Condition]:
         yield Condition.of("doubt", sentence=f"JOURNAL UNVERIFIED: {status['doubt']}", commands=RESUME)
     if freeze := status["freeze"]:
         sentence = f"FROZEN: {freeze['sentence']}. Automation has stopped, and will resume by itself. To end the freeze now:"
-        yield Condition.of("frozen", sentence=sentence, since=freeze.get("since"), commands=RESUME)
+        brief = "Automation is frozen, because several regions appear to fail at once. It resumes by itself."
+        yield Condition.of(
+            "frozen", sentence=sentence, brief=brief, since=freeze.get("since"), commands=RESUME
+        )
     if pause := status["pause"]:
         yield Condition.of(
             "paused", sentence=f"PAUSED {paused_by(pause)}", since=pause["at"], commands=RESUME
