@@ -210,7 +210,7 @@ class IncidentPager:
         )
         if cause.lacks_replicas and any(page.runbook == "not-enough-room" for page in own):
             # The page has named the shortage. Only failing clients or another obstacle are news.
-            news = [one for one in asking if not is_about_capacity(self._status, one, cause.clusters)]
+            news = [one for one in asking if not self._is_shortage(cause, one)]
             return next((one for one in news if self._row["lasting"] or one.code not in SHORTAGE_CODES), None)
         return next(iter(asking), None)
 
@@ -257,6 +257,7 @@ class IncidentPager:
             regions=tuple(sorted({*cause.regions, *row["regions"]})),
             begins_after_s=self._delay_s(cause, condition),
             ends_after_s=row["calm_s"],
+            left_to_automation=cause.runbook == "not-enough-room" and self._is_shortage(cause, condition),
         )
         if condition is cause.lead and self._is_lost(cause):
             region, together = cause.regions[0], lost_together(status, cause, self._causes)
@@ -273,7 +274,10 @@ class IncidentPager:
                 regions=(region, *(other for other in whole.regions if other != region and together[1:])),
                 left_to_automation=condition.code == "loss"
                 and not (
-                    any(self._needs_help(whole, one) for one in _paging_conditions(whole))
+                    any(
+                        _asks_for_help(one) and not self._is_shortage(whole, one)
+                        for one in _paging_conditions(whole)
+                    )
                     or left_to_people(status, whole)
                 ),
                 ends_after_s=min(max(status.get("stable_s", 0.0), RESOLVE_AFTER_S), RESOLVE_AFTER_MAX_S),
@@ -281,11 +285,9 @@ class IncidentPager:
             )
         return worded(page, status, row, cause, self._causes)
 
-    def _needs_help(self, cause: IncidentCause, condition: Condition) -> bool:
+    def _is_shortage(self, cause: IncidentCause, condition: Condition) -> bool:
         """A page about missing replicas asks for no decision, so it must not stand for clients that fail later."""
-        return _asks_for_help(condition) and not (
-            cause.lacks_replicas and is_about_capacity(self._status, condition, cause.clusters)
-        )
+        return cause.lacks_replicas and is_about_capacity(self._status, condition, cause.clusters)
 
     def _expects_approval(self, cause: IncidentCause) -> bool:
         """Whether automation is about to open a run for this loss, which will wait for approval."""
@@ -310,6 +312,8 @@ class IncidentPager:
             and _answers_again(self._status, cause)
         ):
             return RECOVERY_S
+        if cause.lead.code == "frozen" and not hurts:
+            return NEXT_ATTEMPT_S  # a freeze can precede the verdicts that explain it
         if self._expects_approval(cause):
             return RUN_OPENS_S
         if condition is cause.lead:
