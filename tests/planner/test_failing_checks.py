@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from failover.forecast import survivability
 from failover.model.ids import ApplicationName, DomainKind
 from failover.model.inventory import Demand
 from failover.model.plan import Plan, RunKind
@@ -13,7 +14,6 @@ from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
 from failover.planner.fleet_view import published_values
 from failover.planner.records.moved_clients import moved_clients
-from failover.planner.what_if.survival import survivability
 from tests.planner.fleet import (
     EAST,
     NORTH,
@@ -169,7 +169,8 @@ def test_survivability_counts_on_no_standby_cluster_with_a_wrong_certificate() -
     assert (found.broken, found.unknown) == ((), (f"north cannot serve shop: {OTHER_NAME}",))
     world.hold(WEST, state(ref(), 0), room=0)
     found = survivability(world.snapshot, world.policy, [domain(EAST)])
-    assert (found.outcomes[0].unplaced, found.broken_by_checks) == (6, {(SHOP, domain(EAST))})
+    assert "north, which cannot serve them" in found.outcomes[0].forecasts[0].why
+    assert found.broken_by_checks == {(SHOP, domain(EAST))}
 
 
 def test_an_objective_that_lacks_capacity_too_is_not_put_down_to_the_check() -> None:
