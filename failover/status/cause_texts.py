@@ -259,13 +259,11 @@ def _missing_replicas_advice(status: Status, facts: CauseFacts) -> CauseAdvice |
         return None
     moved = not has_clients(status, facts.clusters)
     doing = "Its clients were moved, and fewer replicas now carry them." if moved else lead.doing
-    command = "failover runbook not-enough-room"
-    if request is not None and request.commands:
-        if request.code == "refused":  # a cordon is in the way
-            command = request.commands[0]
-        elif not _refusals(status, facts.applications):  # automation is not waiting for capacity
-            doing += f" Fix the cause, then run `{request.commands[0]}`."
-    return CauseAdvice(f"{doing} {facts.missing.evidence}".strip(), command, "not-enough-room")
+    # With a refusal, automation waits for capacity and goes on by itself.
+    if request is not None and request.commands and not _refusals(status, facts.applications):
+        doing += f" Fix the cause, then run `{request.commands[0]}`."
+    doing = f"{doing} {facts.missing.evidence}".strip()
+    return CauseAdvice(doing, "failover runbook not-enough-room", "not-enough-room")
 
 
 def _refusals(status: Status, applications: tuple[str, ...]) -> list[RefusalRow]:

@@ -8,7 +8,7 @@ from failover.model.reasons import SHORTAGES
 from failover.model.text import counted, join_abbreviated, one_line
 from failover.status.condition import Condition
 from failover.status.document import Status, WaitingRow
-from failover.status.of_outages import EXPLAINED_REFUSALS
+from failover.status.of_outages import EXPLAINED_REFUSALS, blocking_cordons
 from failover.status.outages import standing_refusals
 from failover.status.waiting import kubernetes_reason
 
@@ -72,12 +72,14 @@ def has_clients(status: Status, clusters: Collection[str]) -> bool:
 
 
 def is_about_capacity(status: Status, condition: Condition, lost_clusters: Collection[str]) -> bool:
-    """Whether the condition reports nothing but a failover's lack of capacity. A move that is held back is more than that."""
+    """Whether the condition reports nothing but a failover's lack of capacity. A held move or a cordon is more than that."""
     if condition.code not in ("refused", "run-partial", "not-moved"):
         return False
     if condition.code == "not-moved" and has_clients(status, lost_clusters):
         return False
-    return {refusal["code"] for refusal in standing_refusals(status)} <= {*SHORTAGES, *EXPLAINED_REFUSALS}
+    refusals = standing_refusals(status)
+    codes = {refusal["code"] for refusal in refusals}
+    return codes <= {*SHORTAGES, *EXPLAINED_REFUSALS} and not blocking_cordons(status, refusals)
 
 
 def _short_reason(row: WaitingRow) -> str:

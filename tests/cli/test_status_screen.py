@@ -93,6 +93,11 @@ def recommended(status: Row) -> Row:
     return status | {"refusals": [refusal], "recommendations": [plan]}
 
 
+def with_second_provider(status: Row) -> Row:
+    status["clusters"][2]["provider"] = "beta"
+    return status
+
+
 STORIES = [
     pytest.param(
         recommended(lose(healthy_fleet())),
@@ -101,14 +106,14 @@ STORIES = [
         id="mode recommend",
     ),
     pytest.param(
-        lose(lose(healthy_fleet(), "north"))
+        with_second_provider(lose(lose(healthy_fleet(), "north")))
         | {"freeze": {"sentence": "2 regions look wrong", "regions": [], "since": at()}},
         "OUTAGE: 1. provider alpha (north, south) is DOWN. Automation is frozen,",
         "failover evacuate provider/alpha",
         id="a provider died",
     ),
     pytest.param(
-        lose(lose(healthy_fleet(), "north"), "west")
+        lose(lose(healthy_fleet(), "north"))
         | {"freeze": {"sentence": "2 regions look wrong", "regions": [], "since": at()}},
         "OUTAGE: 1. … is DOWN. Automation is frozen, … 2. … is DOWN.",
         "failover evacuate region/north",
@@ -248,7 +253,6 @@ def test_the_command_names_the_rules_that_would_refuse_a_person_too() -> None:
 
 def test_each_of_two_outages_is_told_with_its_own_rule() -> None:
     status = refuse(lose(lose(healthy_fleet(), "north"), "south"))
-    status["clusters"][1]["provider"] = "gamma"
     (rate,) = status["refusals"]
     status["refusals"] = [
         rate | {"about": "south", "code": "regions-at-once"},
