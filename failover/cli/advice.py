@@ -23,6 +23,7 @@ OPTIONS_OF = {
         "database switch, database promote, database rejoin, notify, dns",
         (*_FLEET, "--policies", "--kubeconfig"): "init, join, rotate-tokens, install, uninstall",
         ("--state", "--policies"): "run",
+        ("--kubeconfig",): "assess",
         ("--context", "--policies"): "probe, rbac, user",
     }.items()
     for command in commands.split(", ")
