@@ -6,7 +6,7 @@ from datetime import datetime
 
 from failover.controller.status.survivability import FORECASTS_KEPT
 from failover.dashboard.forecasts import ANSWERS, answer_of
-from failover.dashboard.incident_report import incident_report, with_estimated_miss
+from failover.dashboard.incident_report import incident_report, with_estimates
 from failover.dashboard.incident_wording import dated, title
 from failover.execution.drills.fold import DrillRecord, fold_drills
 from failover.execution.drills.report import (
@@ -337,7 +337,7 @@ def _kept_incident(row: IncidentRow, status: Status, measured: Sequence[Incident
         effect=title(report),
         applications=tuple(hurt),
         objectives=tuple(
-            with_estimated_miss(result, report) for result in results if result.promised_s is not None
+            result for result in with_estimates(results, row, status["at"]) if result.promised_s is not None
         ),
     )
 
