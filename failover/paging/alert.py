@@ -5,7 +5,7 @@ from failover.model.values import replace, value_type
 from failover.status.condition import Condition, Severity
 
 INCIDENT = "incident"
-"""The code of the page about a lost or flapping region."""
+"""The code of the page about a lost or flapping region. For a lost provider, its `regions` go on with the other ones."""
 DECISION_CODES = frozenset({"approval", "run-halted"})
 """A run waits for a person. These page at once, and need no wait before they are resolved."""
 EVENT_CODES = frozenset({"drill-began", "drill-ended"})

@@ -31,6 +31,7 @@ def recorded_causes(
             listed.append(new)
         else:
             telling = acute and cause.severity is Severity.PAGE and cause.lead.rank is not Rank.MOVED
+            telling |= cause.lacks_replicas and cause.severity is Severity.PAGE
             listed[index] = _continued(listed[index], new, telling=telling)
     listed = [one for one in listed if not _is_blip(one)]
     past = sorted([one for one in listed if one["until"]][1:], key=lambda one: not one.get("minor"))
@@ -40,6 +41,7 @@ def recorded_causes(
 def _row_of(cause: IncidentCause, at: str, down: set[str], *, minor: bool) -> IncidentCauseRow:
     part = cause.lead.kind.part
     lost = part is CausePart.LOSS and cause.key.startswith("region/")
+    settled = cause.lead.rank is Rank.MOVED and not cause.lacks_replicas
     return IncidentCauseRow(
         key=cause.key,
         summary=cause.summary,
@@ -47,7 +49,7 @@ def _row_of(cause: IncidentCause, at: str, down: set[str], *, minor: bool) -> In
         until=None,
         minor=minor,
         errors_in=list(cause.clusters) if part in REQUESTS_FAIL and not (lost or minor) else [],
-        down=lost and cause.lead.rank is not Rank.MOVED and set() < set(cause.clusters) <= down,
+        down=lost and not settled and set() < set(cause.clusters) <= down,
     )
 
 

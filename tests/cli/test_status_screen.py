@@ -93,12 +93,24 @@ def recommended(status: Row) -> Row:
     return status | {"refusals": [refusal], "recommendations": [plan]}
 
 
+def with_second_provider(status: Row) -> Row:
+    status["clusters"][2]["provider"] = "beta"
+    return status
+
+
 STORIES = [
     pytest.param(
         recommended(lose(healthy_fleet())),
         "OUTAGE: region south is DOWN. Automation only recommends",
         "failover evacuate region/south",
         id="mode recommend",
+    ),
+    pytest.param(
+        with_second_provider(lose(lose(healthy_fleet(), "north")))
+        | {"freeze": {"sentence": "2 regions look wrong", "regions": [], "since": at()}},
+        "OUTAGE: 1. provider alpha (north, south) is DOWN. Automation is frozen,",
+        "failover evacuate provider/alpha",
+        id="a provider died",
     ),
     pytest.param(
         lose(lose(healthy_fleet(), "north"))
