@@ -34,7 +34,7 @@ SOURCES = {
     (False, True): "from Prometheus's request rates, or else from the DNS records",
     (): "unknown without a readable DNS record or Prometheus's request rates",
 }
-Span = tuple[int, int]
+PixelSpan = tuple[int, int]
 """A left and a right edge in the box."""
 
 
@@ -189,7 +189,7 @@ def _height(share: float | None, top: float) -> float | None:
     return max(VISIBLE_HEIGHT, 100 * share / top) if share else share
 
 
-def _band(spans: Sequence[Span], lows: Sequence[float], highs: Sequence[float]) -> str:
+def _band(spans: Sequence[PixelSpan], lows: Sequence[float], highs: Sequence[float]) -> str:
     boxes = []
     for (low, high), group in groupby(zip(spans, lows, highs, strict=True), key=lambda step: step[1:]):
         steps = [span for span, _, _ in group]
@@ -198,7 +198,7 @@ def _band(spans: Sequence[Span], lows: Sequence[float], highs: Sequence[float]) 
     return "".join(boxes)
 
 
-def _line(spans: Sequence[Span], heights: Sequence[float | None]) -> str:
+def _line(spans: Sequence[PixelSpan], heights: Sequence[float | None]) -> str:
     """A line of steps, which breaks where the height is unknown."""
     path, is_drawing = [], False
     for height, group in groupby(zip(spans, heights, strict=True), key=lambda step: step[1]):

@@ -61,6 +61,7 @@ class LiveControllerState:
     reads_advice: bool = True
     """Its release knows the journal fields that `without_advice` removes."""
     reads_unedited_baselines: bool = True
+    reads_untested_applications: bool = True
 
 
 def zone_gaps(lacks: Iterable[UnusableTarget]) -> frozenset[tuple[str, str]]:

@@ -8,7 +8,7 @@ from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Policy
 from failover.model.records import RecordSet
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep
-from failover.model.text import run_kind_text
+from failover.model.text import counted, run_kind_text
 from failover.model.values import replace
 from failover.planner.fleet_view import published_values
 from failover.planner.moves.connections import connection_sentences
@@ -59,7 +59,7 @@ def _describe_scope(plan: Plan, policy: Policy) -> tuple[str, ...]:
             f"{len(parts) - len(acting)} left out"
         ),
         (
-            f"{grown} replicas are added and {shrunk} removed, in {len(touched)} clusters "
+            f"{grown} replicas are added and {shrunk} removed, in {counted(len(touched), 'cluster')} "
             f"({', '.join(sorted(touched)) or 'none'})"
         ),
         f"{len(names)} name{'s change' if len(names) != 1 else ' changes'} in DNS ({', '.join(sorted(names)) or 'none'})",

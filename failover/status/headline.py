@@ -109,7 +109,8 @@ def _describe_healthy(status: Status) -> str:
         )
     serving, unverified = _serving_counts(status)
     serve = f" and serve {counted(serving, 'application')}" if serving or not unverified else ""
-    return f"all {len(clusters)} clusters are healthy{serve}{unverified}."
+    healthy = "the only cluster is" if len(clusters) == 1 else f"all {len(clusters)} clusters are"
+    return f"{healthy} healthy{serve}{unverified}."
 
 
 def _serving_counts(status: Status) -> tuple[int, str]:

@@ -12,6 +12,7 @@ from failover.lab.virtual import run_virtual
 from failover.model.codec import canonical_json
 from failover.model.errors import UsageError
 from failover.model.policy import OnShortage
+from tests.controller import test_drill_evidence as evidence
 from tests.controller import test_standby_drills as drills
 from tests.controller.test_intended_state import ended, start
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
@@ -30,6 +31,9 @@ OF_STANDBY_DRILLS = {"DrillBegan.standbys", "DrillMeasured.standbys"} | {
 OF_EDITS = {"BaselineReplicas.unedited", "ClusterBaseline.unedited"} | {
     f"UneditedBaseline.{name}" for name in ("derived", "placement", "replicas")
 }
+OF_LEFT_OUT_APPLICATIONS = {"DrillMeasured.not_tested"} | {
+    f"UntestedApplication.{name}" for name in ("application", "reason", "rto_s")
+}
 
 
 def add_standby(fleet: FakeFleet, *, upgraded: bool) -> None:
@@ -45,7 +49,7 @@ async def journaled_advice(fleet: FakeFleet) -> set[str]:
 
 
 def test_every_new_field_is_kept_from_an_older_standby() -> None:
-    assert journal_fields() - KNOWN == ADVICE | OF_STANDBY_DRILLS | OF_EDITS
+    assert journal_fields() - KNOWN == ADVICE | OF_STANDBY_DRILLS | OF_EDITS | OF_LEFT_OUT_APPLICATIONS
 
 
 @pytest.mark.parametrize("upgraded", [False, True])
@@ -121,3 +125,15 @@ def test_a_standby_drill_waits_for_the_upgrade() -> None:
         assert not (await drills.say(fleet, "drill-plan"))["refusals"]
 
     drills.play(story, drills.with_standby())
+
+
+@pytest.mark.parametrize("upgraded", [False, True])
+def test_a_drill_that_leaves_an_application_out(*, upgraded: bool) -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        add_standby(fleet, upgraded=upgraded)
+        await evidence.held_away(fleet)
+        await evidence.end(fleet)
+        text = canonical_json(await fleet.controller.context.ports.store.entries(after=0, limit=10_000))
+        assert ('"not_tested":' in text) is upgraded
+
+    evidence.play(story, evidence.with_ledger(evidence.drilled(beside=True)))

@@ -128,12 +128,14 @@ class Conductor:
                 recoveries = tuple(self._recoveries(record, runs[0]))
                 drain = runs[0].plan
                 still_there = applications_with_replicas(context, drain.sources)
+                untested = tuple(untested_applications(record.began, drain, context.policy, still_there))
+                all_read_it = all(peer.reads_untested_applications for peer in context.controllers())
                 measured = DrillMeasured(
                     id=record.id,
                     recoveries=recoveries,
                     requests=requests,
                     kept=failures_so_far(context, record, runs),
-                    not_tested=tuple(untested_applications(record.began, drain, context.policy, still_there)),
+                    not_tested=untested if all_read_it else (),
                 )
                 await context.append([(DRILLS, measured)])
             case StartDrillFailback():

@@ -46,6 +46,7 @@ class Note:
     reads_advice: bool = False
     reads_standby_drills: bool = False
     reads_unedited_baselines: bool = False
+    reads_untested_applications: bool = False
     volume: Space | None = None
     backups: BackupState | None = None
     bursts: BurstOrder | None = later(None)

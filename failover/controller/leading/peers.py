@@ -109,6 +109,7 @@ class Peers:
             reads_suspensions=True,
             reads_advice=True,
             reads_unedited_baselines=True,
+            reads_untested_applications=True,
             reads_standby_drills=True,
             bursts=self.bursts,
             backups=context.backups if context.backups != BackupState() else None,
@@ -229,6 +230,7 @@ class Peers:
             reads_suspensions=note.reads_suspensions,
             reads_advice=note.reads_advice,
             reads_unedited_baselines=note.reads_unedited_baselines,
+            reads_untested_applications=note.reads_untested_applications,
             reads_standby_drills=note.reads_standby_drills,
         )
 

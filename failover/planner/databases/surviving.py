@@ -11,6 +11,7 @@ from failover.model.databases import Driver
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName
 from failover.model.policy import Mode
 from failover.model.replication import ESTIMATE_AGE_MAX_S
+from failover.model.text import short_duration
 from failover.model.values import replace, value_type
 from failover.planner.databases.promoting import decide_after_loss
 from failover.planner.fleet_view import FleetView
@@ -47,11 +48,14 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
             if automatic
             else f"a person has to promote the standby database at {copy}"
         )
-        then = (
-            f"{who}, and {found.describe_data_loss(copy)}"
-            if copy is not None
-            else "no standby database could take over"
-        )
+        safe_until = found.safe_until(copy) if copy is not None else None
+        if copy is None:
+            then = "no standby database could take over"
+        elif safe_until is None:
+            then = f"{who}, and it is unknown which writes may be lost"
+        else:
+            lag_s = max(1.0, (found.now.wall - safe_until).total_seconds())
+            then = f"{who}, and at the present lag about {short_duration(lag_s)} of writes may be lost"
         if copy is not None and (wait_s := found.state.archive_wait_s(copy)):
             then += f"; {copy} replicates from a WAL archive, so an outage can lose the last {wait_s:g} s of writes"
         if copy is not None and (obstacle := found.member(copy).look.commit_obstacle):
@@ -60,7 +64,7 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
             database=found.database.name,
             writer=writer,
             copy=copy,
-            safe_until=found.safe_until(copy) if copy is not None else None,
+            safe_until=safe_until,
             automatic=automatic,
             applications=tuple(one.name for one in found.applications),
             sentence=f"database {found.name} loses its writer at {writer}: {then}",
