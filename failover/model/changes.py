@@ -17,6 +17,7 @@ from failover.model.objects import ObjectAction, ObjectRef
 from failover.model.policy import WorkloadRef
 from failover.model.records import ZoneChange
 from failover.model.steps import ScaleField
+from failover.model.team_steps import JobTemplate
 from failover.model.values import value_type
 
 
@@ -190,8 +191,37 @@ class CronJobChange:
         return self.cluster
 
 
+@value_type
+class StepJobChange:
+    """Create the Job `name` of an application's step, provided that its `template` still has this `digest`.
+
+    Kubernetes stops the Job after `timeout_s`. Its containers get the variables in `environment`.
+    """
+
+    kind: ClassVar[str] = "step-job"
+    cluster: ClusterName
+    cluster_uid: str
+    application: ApplicationName
+    template: JobTemplate
+    digest: str
+    name: str
+    timeout_s: float
+    environment: tuple[tuple[str, str], ...]
+
+    @property
+    def target(self) -> str:
+        return self.cluster
+
+
 Change: TypeAlias = (
-    ScaleChange | RecordsChange | RaiseFence | ObjectChange | DatabaseChange | RestartChange | CronJobChange
+    ScaleChange
+    | RecordsChange
+    | RaiseFence
+    | ObjectChange
+    | DatabaseChange
+    | RestartChange
+    | CronJobChange
+    | StepJobChange
 )
 
 

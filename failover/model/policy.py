@@ -32,6 +32,7 @@ from failover.model.probe_options import ProbeOptions
 from failover.model.replicas import ReleasedWorkload, ReplicaMode
 from failover.model.resources import Resources
 from failover.model.schedule import Schedule, Window
+from failover.model.team_steps import StepDefinition
 from failover.model.timing import Timing
 from failover.model.traffic import Prometheus, RequestQueries, StatedLoad
 from failover.model.user import User
@@ -436,6 +437,7 @@ class Application:
     """The most requests a second that one vantage sends to it in one cluster; 0 for no cap."""
     metrics: RequestQueries | None = later(None)
     load: StatedLoad = later(StatedLoad())
+    steps: tuple[StepDefinition, ...] = later(())
     ignored_workloads: tuple[str, ...] = later(())
     """Patterns for the names of workloads in its namespaces that are unprotected on purpose."""
     team_may_adopt: bool = later(True)

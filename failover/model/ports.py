@@ -18,6 +18,7 @@ from failover.model.changes import (
     RaiseFence,
     RestartChange,
     ScaleChange,
+    StepJobChange,
 )
 from failover.model.cron_jobs import CronJobState
 from failover.model.fence_copies import CopyKey
@@ -45,6 +46,7 @@ from failover.model.rechecks import WatchSign
 from failover.model.records import Quota, RecordSet, ServerAnswer, ZoneCapabilities, ZoneChange, ZoneState
 from failover.model.replication import MemberReport
 from failover.model.store_member import StoreMember
+from failover.model.team_steps import JobTemplate, StepJobState, TemplateState
 from failover.model.telemetry import TelemetryEvent
 from failover.model.time import Now
 from failover.model.traffic import Prometheus, ResultSeries
@@ -186,6 +188,22 @@ class Cluster(Protocol):
 
     async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
         """Set `status.lastScheduleTime` and `spec.suspend`, and nothing else. Raises as `scale` does."""
+        ...
+
+    async def read_step_template(self, template: JobTemplate) -> TemplateState:
+        """Read the CronJob that a step's Job is made from."""
+        ...
+
+    async def create_step_job(self, permit: Permit, change: StepJobChange) -> None:
+        """Create a step's Job. Raises Conflict if it exists or the template has changed, and otherwise as `scale` does."""
+        ...
+
+    async def read_step_job(self, namespace: str, name: str) -> StepJobState:
+        """Read a step's Job, and its pods for the cause of a failure."""
+        ...
+
+    async def step_obstacle(self, application: ApplicationName, template: JobTemplate) -> str:
+        """Why no Job could be created from the template and read back, or "". Changes nothing. Raises if that is unknown."""
         ...
 
     async def compare_objects(

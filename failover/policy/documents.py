@@ -27,6 +27,7 @@ from failover.policy.notifier_document import NotifierSpec
 from failover.policy.probe_document import Probe
 from failover.policy.schedule_document import ScheduleSpec
 from failover.policy.selector_document import LabelSelectorDocument
+from failover.policy.step_document import StepDocument
 from failover.policy.team_document import TeamDocument
 from failover.policy.user_document import UserSpec
 from failover.policy.zone_document import ZoneSpec
@@ -364,6 +365,11 @@ class ApplicationSpec(Document):
     dns: list[DNSDocument] = Field([], description="The application's DNS names.")
     databases: list[DatabaseUseDocument] = Field(
         [], max_length=100, description="The databases that the application writes to."
+    )
+    steps: list[StepDocument] = Field(
+        [],
+        max_length=50,
+        description="Your own steps in a move, such as the promotion of a cache. Those with the same `at` run in this order.",
     )
     probe: Probe | None = Field(
         None,

@@ -1,0 +1,197 @@
+"""An application's own steps ("team steps"): Jobs made from suspended CronJobs, and confirmations by a person.
+
+The policy lists `StepDefinition`s. When a run moves the application, the planner turns each into a `TeamStep` for one cluster.
+A `StepMove` says which move they belong to. It outlasts runs, so a command that is repeated finds the Jobs of the first one.
+"""
+
+from enum import StrEnum
+from typing import ClassVar
+
+from failover.model.codec import digest, later
+from failover.model.ids import ApplicationName, ClusterName, StepId
+from failover.model.phase import Phase
+from failover.model.values import value_type
+
+JOB_TIMEOUT_S = 300.0
+JOB_NAME_MAX = 63
+"""Kubernetes copies a Job's name into a label of its pods."""
+
+
+class StepPlace(StrEnum):
+    """When a step runs: before the move's first change, at the change of the primary cluster, or once DNS has changed."""
+
+    BEFORE = "before"
+    PROMOTE = "promote"
+    AFTER = "after"
+
+
+class StepSite(StrEnum):
+    """Where a step runs."""
+
+    TARGET = "target"
+    EACH_TARGET = "each-target"
+    SOURCE = "source"
+
+
+class MoveKind(StrEnum):
+    FAILOVER = "failover"
+    DRAIN = "drain"
+    FAILBACK = "failback"
+
+
+class StepResult(StrEnum):
+    """How a step that holds nothing up any more has ended. Only `SUCCEEDED` means that its Job was seen to succeed."""
+
+    SUCCEEDED = "succeeded"
+    CONFIRMED = "confirmed"
+    """A person said yes, or did the work by hand."""
+    SKIPPED = "skipped"
+    """A person skipped it."""
+    LOST = "lost"
+    """Its cluster did not answer, and the step has `ifLost: skip`."""
+    OWED = "owed"
+    """Its cluster did not answer, and the step runs when the cluster returns."""
+    NOT_NEEDED = "not-needed"
+    """A question that earlier steps have answered."""
+
+
+class StepDecision(StrEnum):
+    """What a person may say about a step that waits for them."""
+
+    RETRY = "retry"
+    SKIP = "skip"
+    CONFIRM = "confirm"
+
+
+@value_type
+class JobTemplate:
+    """The suspended CronJob that a step's Job is made from."""
+
+    namespace: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.name}"
+
+
+@value_type
+class StepDefinition:
+    """One entry of an Application's `steps`. It has either a `job` or a `question`. `timeout_s` is 0 for no limit."""
+
+    name: str
+    at: StepPlace
+    job: JobTemplate | None = None
+    question: str = ""
+    site: StepSite = StepSite.TARGET
+    during: tuple[MoveKind, ...] = tuple(MoveKind)
+    timeout_s: float = JOB_TIMEOUT_S
+    owed_if_lost: bool = False
+    stops_on_failure: bool = True
+    always: bool = False
+    """A cleanup: it also runs after a failure or an abort."""
+    rehearse: bool = False
+    discards_data: bool = False
+    accepts_two_primaries: bool = False
+
+
+@value_type
+class StepMove:
+    """One move of an application from `sources` to `target`, which is its primary cluster afterwards if the move `promotes`.
+
+    `lost`: the sources whose API servers did not answer. `rehearsal`: a standby drill, which moves nothing.
+    """
+
+    id: str
+    application: ApplicationName
+    during: MoveKind
+    sources: tuple[ClusterName, ...]
+    target: ClusterName
+    promotes: bool = False
+    lost: tuple[ClusterName, ...] = ()
+    rehearsal: bool = False
+
+
+@value_type
+class TeamStep:
+    """A step of the policy, in one cluster, as part of a plan.
+
+    The planner may put a question in front of a Job, for example if the old primary is silent. Such a step has the Job's
+    `definition` and its own `question`. It is not asked if all steps in `answered_by` have succeeded.
+    """
+
+    kind: ClassVar[str] = "team-step"
+    id: StepId
+    application: ApplicationName
+    """The part of the plan. It differs from `move.application` in a run of owed steps."""
+    phase: Phase
+    cluster: ClusterName
+    definition: StepDefinition
+    move: StepMove
+    question: str = ""
+    """Set if the step waits for a person, and creates no Job."""
+    answered_by: tuple[StepId, ...] = ()
+    attempt: int = 1
+    """Each attempt has one Job. Only a person's decision begins another."""
+    job_was_sent: bool = later(False)
+    """An earlier run created this attempt's Job, or may have. It is read, and never created again."""
+    needs: tuple[StepId, ...] = ()
+    reason: str = ""
+
+    @property
+    def name(self) -> str:
+        return self.definition.name
+
+    @property
+    def in_source(self) -> bool:
+        return self.definition.site is StepSite.SOURCE
+
+    @property
+    def promotes(self) -> bool:
+        """Whether the step makes another cluster the primary, by a Job or by a person's hands."""
+        is_own = self.question == self.definition.question
+        return is_own and self.definition.at is StepPlace.PROMOTE and not self.in_source
+
+    @property
+    def key(self) -> str:
+        """The same for all attempts of this step in this move. Programs get it as `FAILOVER_KEY`, to recognise a repetition."""
+        return digest((self.move.application, self.move.id, self.name, self.cluster))[:10]
+
+    @property
+    def job_name(self) -> str:
+        """Such as `promote-3f2a9c01de-1`."""
+        suffix = f"-{self.key}-{self.attempt}"
+        return self.name[: JOB_NAME_MAX - len(suffix)].rstrip("-") + suffix
+
+
+def owed_part_name(application: ApplicationName, cluster: ClusterName) -> ApplicationName:
+    """The name, such as `steps/shop/east`, under which a plan runs owed steps. They must not lock the application itself."""
+    return ApplicationName(f"steps/{application}/{cluster}")
+
+
+@value_type
+class TemplateState:
+    """A step's CronJob in one cluster. `digest` identifies its `jobTemplate`."""
+
+    exists: bool
+    suspended: bool = False
+    digest: str = ""
+
+
+class JobStage(StrEnum):
+    ABSENT = "absent"
+    RUNNING = "running"
+    SUCCEEDED = "succeeded"
+    FAILED = "failed"
+
+
+@value_type
+class StepJobState:
+    """A step's Job.
+
+    `cause`: why it failed, or why its pod cannot start or keeps failing; "" while nothing is wrong. `message`: the beginning of
+    what its last container wrote to `/dev/termination-log`. Neither holds any of the pod's log, since both reach the journal.
+    """
+
+    stage: JobStage
+    cause: str = ""
+    message: str = ""

@@ -1,0 +1,123 @@
+"""An entry of an Application's `steps`."""
+
+import re
+from typing import Literal
+
+from pydantic import Field, model_validator
+
+from failover.model.team_steps import (
+    JOB_TIMEOUT_S,
+    JobTemplate,
+    MoveKind,
+    StepDefinition,
+    StepPlace,
+    StepSite,
+)
+from failover.policy.fields import Document, Duration, Name, OneLine
+
+TEMPLATE_PATTERN = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?/[a-z0-9]([-a-z0-9.]{0,50}[a-z0-9])?")
+
+
+class StepDocument(Document):
+    """A step of your own in a move (docs/guides/steps.md). It has exactly one of `job` and `confirm`."""
+
+    name: Name = Field(description="Name of the step, unique within the application.")
+    at: Literal["before", "promote", "after"] = Field(
+        description="`before`: before the move's first change. `promote`: when the primary cluster changes, after the "
+        "database and before DNS. `after`: once DNS has changed, before old replicas stop."
+    )
+    job: OneLine | None = Field(
+        None, description="`NAMESPACE/NAME` of a suspended CronJob. The step creates a Job from it."
+    )
+    confirm: OneLine | None = Field(
+        None, description="A question. The step pages, and waits for `failover step confirm`."
+    )
+    site: Literal["target", "each-target", "source"] = Field(
+        "target",
+        alias="in",
+        description="`target`: in one cluster that takes over. `each-target`: in all of them. `source`: in the clusters "
+        "that the application leaves. In a failback, the target is the returning cluster.",
+    )
+    during: list[Literal["failover", "drain", "failback"]] = Field(
+        ["failover", "drain", "failback"], min_length=1, description="The kinds of move that run the step."
+    )
+    timeout: Duration | None = Field(
+        None,
+        description="When the step fails, scheduling included. Default: 5 minutes for a Job, and never for a confirmation.",
+    )
+    if_lost: Literal["skip", "later"] = Field(
+        "skip",
+        description="For a source that does not answer. `later`: the step is owed. It runs by itself when the cluster "
+        "returns, in every mode, and no client returns there before it.",
+    )
+    on_failure: Literal["stop", "continue"] = Field(
+        "stop",
+        description="`stop` holds the application and pages. `continue` goes on, and the run ends as `partial`.",
+    )
+    always: bool = Field(
+        False,
+        description="A cleanup, with `at: after`. It also runs after a failure or an abort, once any step has begun.",
+    )
+    rehearse: bool = Field(
+        False, description="A standby drill runs this Job in the standby, with `FAILOVER_REHEARSAL=true`."
+    )
+    discards_data: bool = Field(
+        False,
+        description="The Job always waits for a person's confirmation, and never runs in a cluster that serves the application's clients.",
+    )
+    accept_two_primaries: bool = Field(
+        False,
+        description="With `at: promote`: run without a person, although the old primary is silent and may still take writes.",
+    )
+
+    @model_validator(mode="after")
+    def _fits_together(self) -> "StepDocument":
+        is_job, promotes = self.job is not None, self.at == "promote" and self.site != "source"
+        mistakes = (
+            (is_job == (self.confirm is not None), "give exactly one of `job` and `confirm`"),
+            (self.confirm is not None and not self.confirm.strip(), "`confirm` needs a question"),
+            (
+                self.job is not None and not TEMPLATE_PATTERN.fullmatch(self.job),
+                "`job` is the namespace and name of a CronJob, such as `shop/promote-search`",
+            ),
+            (self.timeout is not None and self.timeout < 1, "`timeout` must be at least 1s"),
+            (self.if_lost == "later" and self.site != "source", "`ifLost: later` needs `in: source`"),
+            (self.always and self.at != "after", "`always` marks a cleanup, which needs `at: after`"),
+            (
+                self.on_failure == "continue" and promotes,
+                "a promotion cannot have `onFailure: continue`: clients would move to a cluster that is not the primary",
+            ),
+            (
+                self.accept_two_primaries and not (promotes and is_job),
+                "`acceptTwoPrimaries` belongs to a `job` with `at: promote` in a target",
+            ),
+            (self.discards_data and not is_job, "`discardsData` needs a `job`"),
+            (self.discards_data and self.always, "a cleanup (`always`) cannot discard data"),
+            (
+                self.rehearse and (not is_job or self.site == "source" or self.discards_data),
+                "`rehearse` needs a `job` in a target that discards no data",
+            ),
+        )
+        for is_wrong, sentence in mistakes:
+            if is_wrong:
+                raise ValueError(sentence)
+        return self
+
+
+def compile_step(step: StepDocument) -> StepDefinition:
+    namespace, _, name = (step.job or "").partition("/")
+    return StepDefinition(
+        name=step.name,
+        at=StepPlace(step.at),
+        job=JobTemplate(namespace=namespace, name=name) if step.job else None,
+        question=step.confirm or "",
+        site=StepSite(step.site),
+        during=tuple(kind for kind in MoveKind if kind in step.during),
+        timeout_s=step.timeout or (JOB_TIMEOUT_S if step.job else 0.0),
+        owed_if_lost=step.if_lost == "later",
+        stops_on_failure=step.on_failure == "stop",
+        always=step.always,
+        rehearse=step.rehearse,
+        discards_data=step.discards_data,
+        accepts_two_primaries=step.accept_two_primaries,
+    )
