@@ -21,6 +21,7 @@ from failover.controller.decisions.offer_checks import OfferChecks
 from failover.controller.decisions.operator_commands import Commands
 from failover.controller.decisions.policy_commands import PolicyCommands
 from failover.controller.decisions.remote_commands import RemoteCommands
+from failover.controller.decisions.step_commands import StepCommands
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.drills.commands import DrillCommands, Execute
 from failover.controller.drills.conductor import Conductor
@@ -204,6 +205,7 @@ def _plain_verbs(
         **HoldCommands(context).verbs,
         **CheckCommands(context, notifications, status).verbs,
         **NameCommands(context).verbs,
+        **StepCommands(context).verbs,
         **PolicyCommands(context, host.source).verbs,
     }
 

@@ -14,7 +14,7 @@ from functools import cached_property
 from typing import ClassVar, TypeAlias
 
 from failover.model.baselines import WorkloadBaselines
-from failover.model.changes import EffectResult, Intent
+from failover.model.changes import EffectResult, Intent, StepJobChange
 from failover.model.codec import later
 from failover.model.drills import DrillEntry
 from failover.model.ids import ApplicationName, ClusterName, DatabaseName, Epoch, IntentId, RunId, StepId
@@ -24,6 +24,7 @@ from failover.model.reasons import Refusal
 from failover.model.records import FenceRecord, ServerAnswer, Verification
 from failover.model.replication import Handover
 from failover.model.steps import Phase
+from failover.model.team_steps import StepDecision, StepResult
 from failover.model.values import value_type
 
 
@@ -66,6 +67,8 @@ class RunOpened:
     failed_at: datetime | None = None
     verdict_at: datetime | None = None
     citations: tuple[str, ...] = ()
+    carried: "Run | None" = later(None)
+    """Set if the run continues part of another one (see `RunNarrowed`): its state at that moment."""
 
 
 @value_type
@@ -83,6 +86,26 @@ class RunWidened:
 
     kind: ClassVar[str] = "run-widened"
     plan: Plan
+    reason: str
+
+
+@value_type
+class RunNarrowed:
+    """The applications that wait for a person continue in the run `rest`. This run ends with the others."""
+
+    kind: ClassVar[str] = "run-narrowed"
+    plan: Plan
+    rest: RunId
+
+
+@value_type
+class StepDecided:
+    """A person has retried, skipped or confirmed one of an application's own steps."""
+
+    kind: ClassVar[str] = "step-decided"
+    step: StepId
+    decision: StepDecision
+    actor: str
     reason: str
 
 
@@ -127,6 +150,7 @@ class StepDone:
     forgets: bool = later(False)
     handover: Handover | None = later(None)
     """What a demoted database primary hands to its successor. It is journaled because the demoted member may forget it."""
+    team_result: StepResult | None = later(None)
 
 
 @value_type
@@ -195,6 +219,8 @@ RunEvent: TypeAlias = (
     RunOpened
     | RunApproved
     | RunWidened
+    | RunNarrowed
+    | StepDecided
     | IntentRecorded
     | EffectRecorded
     | StepDone
@@ -372,6 +398,18 @@ class StepProgress:
     """The resourceVersion of the workload or autoscaler after a scale step's change has landed."""
     collided: bool = later(False)
     """In some attempt, another client changed the object between failover's read and its write."""
+    team_result: StepResult | None = later(None)
+    decisions: tuple[str, ...] = later(())
+    """For an application's own step: its earlier failures, and what people decided, a sentence each."""
+
+    @property
+    def may_have_applied(self) -> bool:
+        """Whether the step's change has landed, or may have."""
+        if self.state is StepState.INTENDED:
+            return True
+        if self.result is None:  # a step may fail before its Job's creation is answered
+            return self.intent is not None and isinstance(self.intent.change, StepJobChange)
+        return self.result.landed or self.result is EffectResult.UNKNOWN
 
 
 @value_type
@@ -417,13 +455,15 @@ class Run:
     doubted: bool = False
     role_written: bool = later(False)
     """The run has sent a change of a database member's role."""
+    promoted: bool = later(False)
+    """An application's own step has begun a promotion."""
 
     @property
     def committed(self) -> bool:
-        """Whether the run has, or may have, changed DNS or a database role. Such a run continues to its end even if its source
+        """Whether the run has, or may have, changed DNS or a primary. Such a run continues to its end even if its source
         recovers.
         """
-        return self.dns_written or self.role_written
+        return self.dns_written or self.role_written or self.promoted
 
     @property
     def applications(self) -> tuple[ApplicationName, ...]:

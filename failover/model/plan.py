@@ -30,6 +30,7 @@ from failover.model.steps import (
     worker_of,
 )
 from failover.model.suspensions import AddressChange
+from failover.model.team_steps import TeamStep
 from failover.model.text import run_kind_text
 from failover.model.values import value_type
 from failover.model.verdict import Verdict, VerdictKind
@@ -71,6 +72,8 @@ class RunKind(StrEnum):
     """Makes an old primary a standby database."""
     SUSPENSION = "suspension"
     """Suspends the second instance of a CronJob that must run in only one cluster."""
+    OWED_STEPS = "owed-steps"
+    """Runs an application's own steps that a move has left for later."""
     ADDRESS_SUSPENSION = "address-suspension"
     """Takes failing clusters out of DNS names until they recover, and changes nothing else."""
     ADDRESS_RESTORE = "address-restore"
@@ -300,6 +303,11 @@ class Plan:
     def scales(self) -> tuple[ScaleStep, ...]:
         """The steps that change replicas."""
         return tuple(step for step in self.steps if isinstance(step, ScaleStep))
+
+    @cached_property
+    def team_steps(self) -> tuple[TeamStep, ...]:
+        """The applications' own steps."""
+        return tuple(step for step in self.steps if isinstance(step, TeamStep))
 
     @cached_property
     def changed(self) -> tuple[ApplicationName, ...]:

@@ -79,3 +79,9 @@ def rebuilt_command(cluster: str) -> str:
 
 def if_rebuilt(cluster: str) -> str:
     return f"if {cluster} was rebuilt, run `{rebuilt_command(cluster)}`"
+
+
+STEPS_FIRST = "steps-first"
+"""The rule that keeps clients from overtaking an application's own steps."""
+STEP_WAITS, STEP_FAILED, STEP_UNKNOWN = "step-waits", "team-step-failed", "team-step-unknown"
+"""One of an application's own steps waits for a person, has failed, or has a result that cannot be read."""

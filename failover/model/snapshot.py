@@ -28,6 +28,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.records import OwnedName, RecordSet, ZoneState
 from failover.model.replication import DatabaseState
 from failover.model.service import ApplicationPlace, ServiceHealth
+from failover.model.step_ledger import StepLedgers
 from failover.model.suspensions import Suspensions
 from failover.model.time import Now
 from failover.model.values import value_type
@@ -191,3 +192,4 @@ class Snapshot:
     """By Prometheus, for the applications that state `requestsPerReplica`."""
     uncovered_names: Mapping[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
     """Empty standby clusters whose certificate does not cover a DNS name of the application, with the reason."""
+    step_ledgers: StepLedgers = field(default_factory=dict)

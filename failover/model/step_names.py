@@ -24,6 +24,7 @@ from failover.model.steps import (
     WaitObjectStep,
     WaitReadyStep,
 )
+from failover.model.team_steps import TeamStep
 from failover.model.text import counted, join_abbreviated
 from failover.model.values import replace
 
@@ -56,6 +57,8 @@ def step_name(step: Step) -> str:
             return f"the restart of {step.workload} in {step.cluster}"
         case CronJobStep():
             return f"the {'suspension' if step.suspend else 'resumption'} of {step.object} in {step.cluster}"
+        case TeamStep():
+            return f"step {step.name} of {step.move.application} in {step.cluster}"
         case DryRunStep():
             return f"the dry run of the objects of {step.application} in {step.cluster}"
     return f"the wait for {_describe_awaited(step)}"

@@ -16,6 +16,7 @@ from failover.model.objects import ObjectAction, ObjectRef
 from failover.model.phase import Phase as Phase
 from failover.model.policy import WorkloadRef
 from failover.model.records import RecordChange
+from failover.model.team_steps import TeamStep
 from failover.model.values import value_type
 from failover.model.zones import ZONE_PATIENCE_S
 
@@ -204,7 +205,9 @@ class DryRunStep:
 
 
 # The table of steps. The step machine and `may_go` treat a step by the row that it stands in.
-ChangeStep: TypeAlias = ScaleStep | ChangeRecordsStep | ObjectStep | DatabaseStep | RestartStep | CronJobStep
+ChangeStep: TypeAlias = (
+    ScaleStep | ChangeRecordsStep | ObjectStep | DatabaseStep | RestartStep | CronJobStep | TeamStep
+)
 """Steps that change something outside: permitted, journaled, sent, and read back after a crash."""
 ConditionStep: TypeAlias = (
     WaitReadyStep
@@ -222,7 +225,14 @@ WriterMoveStep: TypeAlias = DatabaseStep | WaitDatabaseStep | RestartStep | Wait
 CronJobMoveStep: TypeAlias = CronJobStep | WaitCronJobStep
 """The changes and waits that move a CronJob."""
 ClusterStep: TypeAlias = (
-    ScaleStep | ProveGoneStep | ObjectStep | WaitObjectStep | DryRunStep | WriterMoveStep | CronJobMoveStep
+    ScaleStep
+    | ProveGoneStep
+    | ObjectStep
+    | WaitObjectStep
+    | DryRunStep
+    | WriterMoveStep
+    | CronJobMoveStep
+    | TeamStep
 )
 """The changes and waits that need the API server of one `cluster`."""
 
@@ -238,7 +248,7 @@ def worker_of(step: Step) -> str:
     """Return the name of the worker that executes a step.
 
     A cluster has one worker for scaling and one for objects. A zone has one per application. Each step that moves a writer or a
-    CronJob has its own worker, and all other waits share one.
+    CronJob has its own worker, as has each of an application's own steps, and all other waits share one.
     """
     if isinstance(step, ScaleStep):
         return f"cluster/{step.cluster}"
@@ -246,7 +256,7 @@ def worker_of(step: Step) -> str:
         return f"objects/{step.cluster}"
     if isinstance(step, ChangeRecordsStep):
         return f"zone/{step.zone}/{step.application}"
-    if isinstance(step, WriterMoveStep | CronJobMoveStep):
+    if isinstance(step, WriterMoveStep | CronJobMoveStep | TeamStep):
         return f"step/{step.id}"
     if isinstance(step, ConditionStep | WaitStep):
         return "wait/all"

@@ -10,7 +10,7 @@ from typing import ClassVar
 from failover.model.codec import digest, later
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.phase import Phase
-from failover.model.values import value_type
+from failover.model.values import replace, value_type
 
 JOB_TIMEOUT_S = 300.0
 JOB_NAME_MAX = 63
@@ -132,6 +132,8 @@ class TeamStep:
     answered_by: tuple[StepId, ...] = ()
     attempt: int = 1
     """Each attempt has one Job. Only a person's decision begins another."""
+    round: int = later(0)
+    """How often the step has begun again because a cleanup had undone it."""
     job_was_sent: bool = later(False)
     """An earlier run created this attempt's Job, or may have. It is read, and never created again."""
     needs: tuple[StepId, ...] = ()
@@ -146,6 +148,18 @@ class TeamStep:
         return self.definition.site is StepSite.SOURCE
 
     @property
+    def is_in_lost_source(self) -> bool:
+        return self.in_source and self.cluster in self.move.lost
+
+    @property
+    def is_in_owed_run(self) -> bool:
+        return self.application != self.move.application
+
+    @property
+    def next_attempt(self) -> "TeamStep":
+        return replace(self, attempt=self.attempt + 1, job_was_sent=False)
+
+    @property
     def promotes(self) -> bool:
         """Whether the step makes another cluster the primary, by a Job or by a person's hands."""
         is_own = self.question == self.definition.question
@@ -154,13 +168,13 @@ class TeamStep:
     @property
     def key(self) -> str:
         """The same for all attempts of this step in this move. Programs get it as `FAILOVER_KEY`, to recognise a repetition."""
-        return digest((self.move.application, self.move.id, self.name, self.cluster))[:10]
+        return digest((self.move.application, self.move.id, self.name, self.cluster, self.round))[:10]
 
     @property
     def job_name(self) -> str:
         """Such as `promote-3f2a9c01de-1`."""
         suffix = f"-{self.key}-{self.attempt}"
-        return self.name[: JOB_NAME_MAX - len(suffix)].rstrip("-") + suffix
+        return self.name[: JOB_NAME_MAX - len(suffix)].rstrip("-.") + suffix
 
 
 def owed_part_name(application: ApplicationName, cluster: ClusterName) -> ApplicationName:
@@ -195,3 +209,5 @@ class StepJobState:
     stage: JobStage
     cause: str = ""
     message: str = ""
+    has_started: bool = True
+    """False while none of its pods has started a container."""

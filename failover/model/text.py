@@ -80,4 +80,6 @@ class ToldErrors:
 
 def run_kind_text(run_kind: str) -> str:
     """Return the manual's word for a kind of run. JSON and the journal have the kind itself."""
-    return {"preparation": "pre-scaling", "switch": "switchover"}.get(run_kind, run_kind)
+    return {"preparation": "pre-scaling", "switch": "switchover", "owed-steps": "owed steps"}.get(
+        run_kind, run_kind
+    )

@@ -22,7 +22,7 @@ def blast_radius(plan: Plan, policy: Policy) -> tuple[str, ...]:
 def _describe_scope(plan: Plan, policy: Policy) -> tuple[str, ...]:
     if plan.run_kind.about_applications:
         return _describe_removal(plan) if plan.run_kind.removes_objects else _describe_deploy(plan)
-    if plan.run_kind.about_database or plan.run_kind is RunKind.SUSPENSION:
+    if plan.run_kind.about_database or plan.run_kind in (RunKind.SUSPENSION, RunKind.OWED_STEPS):
         return _describe_deploy(plan)
     entries = {entry.name: entry for entry in policy.fleet.clusters}
     affected = {step.cluster for step in plan.scales} if plan.run_kind is RunKind.REBALANCE else plan.sources

@@ -16,6 +16,7 @@ from failover.model.reasons import SOURCE_UNREACHABLE, Refusal, if_rebuilt
 from failover.model.snapshot import Displacement, Snapshot
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
 from failover.model.suspensions import Suspensions
+from failover.model.team_steps import TeamStep
 from failover.model.values import replace
 from failover.model.verdict import VerdictKind
 from failover.planner.clients.client_impact import refuse_if_more_clients_fail
@@ -68,6 +69,7 @@ from failover.planner.summary import summarize_plan
 from failover.planner.target.baseline_recording import baseline_rows
 from failover.planner.target.lost_moves import drained_by_lost_move, only_recorded, stranded_writers
 from failover.planner.target.unread_demand import assumed_demands, with_assumption_noted, with_demands
+from failover.planner.team_steps.ordering import with_team_steps
 from failover.planner.together.groups import published_in
 from failover.planner.together.placing import Cases, place_together
 
@@ -516,11 +518,12 @@ def _assemble(
     request = fleet.request
     parts = [with_connection_drain(fleet, with_release_note(fleet, part)) for part in parts]
     parts = parts if refusals or request.run_kind.removes_objects else with_cron_jobs(fleet, parts)
-    parts = with_missing_workloads(fleet, parts)
+    parts = with_missing_workloads(fleet, parts if refusals else with_team_steps(fleet, parts))
     drained = drained_by_lost_move(fleet, parts)
     parts = [only_recorded(part) if part.plan.application in drained else part for part in parts]
     steps = renumber_shed_steps(step for part in parts for step in part.steps)
-    steps = sort_by_dependencies(steps) if any(part.plan.database for part in parts) else steps
+    if any(part.plan.database for part in parts) or any(isinstance(step, TeamStep) for step in steps):
+        steps = sort_by_dependencies(steps)
     named = fleet.sources.union(cluster for application in concerned for cluster in application.clusters)
     if request.run_kind.removes_objects:
         named = frozenset(step.cluster for step in steps if isinstance(step, ObjectStep))

@@ -20,6 +20,7 @@ from failover.controller.automation.jobs import DueWork, JobRunner
 from failover.controller.automation.manual_evacuation import with_evacuate_command
 from failover.controller.automation.outage_planner import OutagePlanner
 from failover.controller.automation.outages import RECONSIDER_S, Outage, OutageFinder
+from failover.controller.automation.owed_steps import OwedSteps
 from failover.controller.automation.pending_objects import PendingObjects
 from failover.controller.automation.prescaling import PreScalingJob
 from failover.controller.automation.standby import standby_moves
@@ -86,12 +87,14 @@ class AutomationLoop:
         self._unfinished_addresses = UnfinishedAddresses(context, on_opened)
         self._old_writers, self._fence_runner = DeposedWriters(context), JobRunner(context, on_opened)
         self._schedules, self._schedule_runner = DuplicateCronJobs(context), JobRunner(context, on_opened)
+        self._owed_steps = OwedSteps(context)
 
     def consider(self) -> None:
         """Start the jobs that are due, and a decision if an outage is new or was tried at least `reconsider_s` ago."""
         context, runner = self.context, self._runner
         self._fence_runner.consider(self._old_writers)
         self._schedule_runner.consider(self._schedules)
+        self._schedule_runner.consider(self._owed_steps)
         if not self._address_runner.busy:
             self._address_runner.start(self._suspender.due())
         self.priority.note_tick(self._suspender.dead_endpoints)
@@ -357,6 +360,7 @@ class AutomationLoop:
         begun = frozenset(
             step for step, item in run.steps.items() if item.attempts and item.state is not StepState.FAILED
         )
+        begun |= {step.id for step in run.plan.team_steps if run.steps[step.id].state is StepState.DONE}
         plan = widen(run.plan, begun, plan, share=self.context.policy.guards.share_per_step)
         reason = (
             f"now also covers {', '.join(sorted(wider))}"

@@ -47,7 +47,7 @@ async def open_run(
         refusals = check_run(plan, context.guard_context(), actor=actor)
         if refusals:
             raise Refused(refusals)
-    run_id = _run_id(context, plan)
+    run_id = new_run_id(context, plan)
     event = RunOpened(
         plan=without_unchanged_rows(plan),
         actor=actor,
@@ -124,7 +124,7 @@ def _prescaling_aborts(runs: Sequence[Run], plan: Plan, opened: str) -> Iterator
             yield run.id, AbortRequested(actor=AUTOMATION, reason=f"run {opened} supersedes it")
 
 
-def _run_id(context: Context, plan: Plan) -> RunId:
+def new_run_id(context: Context, plan: Plan) -> RunId:
     """Return a readable, unique id from kind, date and journal position. Runs that open concurrently get consecutive numbers."""
     stamp = context.now().wall.strftime("%m%d-%H%M%S")
     context.last_run_number = max(context.journal.head, context.last_run_number) + 1

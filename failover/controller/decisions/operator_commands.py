@@ -511,6 +511,8 @@ class Commands:
             if run.role_written and run.plan.run_kind is RunKind.REJOIN
             else "a database member was already told to change its role, so the run continues until that change completes or times out"
             if run.role_written
+            else "a step has begun a promotion, and the abort does not undo that: the run stops before it changes DNS"
+            if run.promoted
             else "the run stops before it changes DNS"
         )
         return await self._journal_run_command(run, caller, events, state="aborting", note=note)

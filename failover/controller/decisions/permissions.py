@@ -26,6 +26,7 @@ RESPONDERS_KINDS = frozenset(
         RunKind.SWITCH,
         RunKind.FENCING,
         RunKind.SUSPENSION,
+        RunKind.OWED_STEPS,
         RunKind.ADDRESS_SUSPENSION,
         RunKind.ADDRESS_RESTORE,
     }
@@ -59,7 +60,7 @@ def authorize_request(
     """Authorize the request and narrow it to the user's applications. Raises NotPermitted."""
     if isinstance(request, api.WithSecrets) and request.secrets:
         _require_role(user, Role.ADMIN, "sending Secrets")
-    if user.applications and isinstance(request, api.PushingApplication):
+    if user.applications and isinstance(request, api.PushingApplication | api.DecidingStep):
         _require_among(user, [request.application])
     run = context.runs.get(RunId(request.run)) if isinstance(request, api.OnRun) else None
     kind = (
@@ -121,6 +122,8 @@ def require_own_applications(user: User | None, plan: Plan | None, runs: Iterabl
             for part in (part for part in one.applications if part.database and part.application in names):
                 if part.database is not None and part.database.applications:
                     names = names - {part.application} | set(part.database.applications)
+            for step in one.team_steps:
+                names = names - {step.application} | {step.move.application}
             _require_among(user, names)
 
 

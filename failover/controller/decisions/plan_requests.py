@@ -33,6 +33,8 @@ def plan_request(context: Context, request: api.Planning, actor: str) -> PlanReq
             "a run that suspends CronJobs cannot be started directly. If a CronJob is active in two "
             "clusters, automation or `failover sync` suspends the duplicate"
         )
+    if kind is RunKind.OWED_STEPS:
+        raise UsageError("owed steps run by themselves when their cluster returns: see `failover step list`")
     if kind.about_addresses:
         raise UsageError(
             "only automation suspends addresses. `failover failback` restores a suspended address"

@@ -105,6 +105,8 @@ def must_stop_for_outage(
     `cluster_lost`: a whole cluster is lost. The loss of one application does not count, because a drain may have caused it.
     """
     kind = run.plan.run_kind
+    if kind.answers_loss and cluster_lost and _promotes_lost_cluster(run, plan):
+        return True
     if kind not in PREEMPTIBLE_KINDS or kind is RunKind.REBALANCE:
         return kind is RunKind.REBALANCE
     touched = bool(set(busy_applications(run)) & _affected_applications(plan))
@@ -113,6 +115,14 @@ def must_stop_for_outage(
     if not cluster_lost or (known_since is not None and run.opened_at > known_since):
         return False
     return touched or _lacks_capacity(plan) or _needs_lost_cluster(run, lost)
+
+
+def _promotes_lost_cluster(run: Run, plan: Plan) -> bool:
+    """Whether a failover still has an application's own step to run in a target that `plan` takes for lost."""
+    return any(
+        not step.in_source and step.cluster in plan.sources and run.steps[step.id].state is not StepState.DONE
+        for step in run.plan.team_steps
+    )
 
 
 def _only_waiting(run: Run, lost: Collection[ClusterName], now: datetime) -> set[ApplicationName]:

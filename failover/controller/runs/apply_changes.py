@@ -30,6 +30,7 @@ from failover.model.changes import (
     RecordsChange,
     RestartChange,
     ScaleChange,
+    StepJobChange,
 )
 from failover.model.cron_jobs import state_word
 from failover.model.ids import IntentId, StepId
@@ -287,7 +288,7 @@ def _describe_before(intent: Intent) -> str:
             return f"position={change.position}" if change.position is not None else ""
         case CronJobChange():
             return state_word(change.object, suspended=not change.suspend)
-        case RaiseFence() | RestartChange():
+        case RaiseFence() | RestartChange() | StepJobChange():
             return ""
         case _:
             assert_never(change)

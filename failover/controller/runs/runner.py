@@ -15,6 +15,7 @@ from failover.controller.runs.activations import ActivationKeeper
 from failover.controller.runs.cron_job_steps import CronJobSteps
 from failover.controller.runs.fresh_reads import FreshReads
 from failover.controller.runs.object_steps import ObjectSteps
+from failover.controller.runs.person_waits import tend_waiting_run
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.record_steps import RecordSteps
@@ -24,6 +25,7 @@ from failover.controller.runs.role_steps import RoleSteps
 from failover.controller.runs.role_waits import RoleWaits
 from failover.controller.runs.scale_steps import ScaleSteps
 from failover.controller.runs.target_checks import TargetChecks
+from failover.controller.runs.team_step_jobs import TeamStepJobs
 from failover.controller.runs.wait_steps import WaitingSteps
 from failover.controller.state.context import Context
 from failover.execution.runs.outcome import outcome_of
@@ -54,6 +56,7 @@ from failover.model.steps import (
     WriterMoveStep,
     worker_of,
 )
+from failover.model.team_steps import TeamStep
 from failover.supervision import cancel_and_wait, start_task
 
 IDLE_S = 0.5
@@ -83,6 +86,7 @@ class Runner:
         self._roles, self._role_waits = RoleSteps(context, fences, checks), RoleWaits(context)
         self._restarts = RestartSteps(context, reader, fences)
         self._cron_jobs = CronJobSteps(context, fences)
+        self._team_steps = TeamStepJobs(context, fences)
         self._drivers: dict[RunId, asyncio.Task[None]] = {}
         self._workers: dict[tuple[RunId, str], asyncio.Task[None]] = {}
 
@@ -133,7 +137,8 @@ class Runner:
             took_s = context.now().mono - began
             try:
                 widened = await self._restart_writers(run) or await self._roles.undo_demotion(run)
-                progressed = widened or await self._dispatch(run, agenda)
+                changed = widened or await tend_waiting_run(context, run, partial(self._workers_rest, run_id))
+                progressed = changed or await self._dispatch(run, agenda)
             except StoreError as error:
                 context.emit_event(
                     "journal.trouble",
@@ -145,6 +150,10 @@ class Runner:
                 await context.ports.clock.sleep(min(PAUSE_FACTOR * took_s, IDLE_S))
             if not progressed:
                 await self._wait(agenda)
+
+    async def _workers_rest(self, run_id: RunId) -> None:
+        if workers := [task for (owner, _), task in self._workers.items() if owner == run_id]:
+            await asyncio.wait(workers)
 
     def _busy_with_objects(self, run_id: RunId) -> frozenset[str]:
         """Returns the busy object workers, whose steps are skipped. Scanning a run's 100,000 objects on every pass would take
@@ -225,6 +234,8 @@ class Runner:
         step = actions[0].step
         if isinstance(step, WriterMoveStep):
             return self._writer_move_round(run, step)
+        if isinstance(step, TeamStep):
+            return self._team_steps.round(run, step)
         if isinstance(step, CronJobStep):
             return self._cron_jobs.change(run, step)
         if isinstance(step, WaitCronJobStep):

@@ -18,6 +18,7 @@ from failover.model.changes import (
     RecordsChange,
     RestartChange,
     ScaleChange,
+    StepJobChange,
 )
 from failover.model.cron_jobs import state_word
 from failover.model.database_steps import DatabaseAction
@@ -74,6 +75,8 @@ async def send(context: Context, intent: Intent, permit: Permit) -> Effect:
                 return await _send_restart(context, permit, change)
             case CronJobChange():
                 return await _send_cron_job(context, permit, change)
+            case StepJobChange():
+                return await _send_step_job(context, permit, change)
             case _:
                 assert_never(change)
     except TargetError as error:
@@ -125,6 +128,14 @@ async def _send_cron_job(context: Context, permit: Permit, change: CronJobChange
     return Effect(
         result=EffectResult.APPLIED, after=state_word(change.object, suspended=change.suspend) + since
     )
+
+
+async def _send_step_job(context: Context, permit: Permit, change: StepJobChange) -> Effect:
+    if (cluster := context.ports.clusters.get(change.cluster)) is None:
+        return _no_connection(change.cluster)
+    context.changes.note(change.cluster, context.now().mono)
+    await cluster.create_step_job(permit, change)
+    return Effect(result=EffectResult.APPLIED, after=f"Job {change.template.namespace}/{change.name} created")
 
 
 async def _send_records(context: Context, permit: Permit, change: RecordsChange) -> Effect:

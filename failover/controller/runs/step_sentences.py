@@ -22,6 +22,7 @@ from failover.model.steps import (
     WaitStep,
     WriterMoveStep,
 )
+from failover.model.team_steps import TeamStep
 
 if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
     from failover.controller.state.observed import ObservedFleet
@@ -42,6 +43,9 @@ def describe_step(
     if isinstance(step, WaitReadyStep) and (step.rollout or step.soak_s):
         serves = ", and the version must serve" if step.targets and not step.soak_s else ""
         yield f"{step.application}: {step.reason}{serves}{_rollout_obstacle(run, step, world) if world else ''}"
+    elif isinstance(step, TeamStep):
+        waits = "waits for a person to confirm" if step.question else "waits for"
+        yield f"{step.move.application}: {waits} step {step.name} in {step.cluster}"
     elif isinstance(step, WriterMoveStep | CronJobMoveStep):
         yield f"{step.application}: {step.reason}{f' ({progress.note})' if progress.not_before else ''}"
     elif isinstance(step, WaitDatabaseStep | WaitServedStep):

@@ -117,6 +117,10 @@ class Context:
     blocked_steps: BlockedSteps = field(default_factory=BlockedSteps)
     failing_waits: dict[tuple[RunId, StepId], str] = field(default_factory=dict)
     """The check that fails, for each step that waits for a version to serve."""
+    step_causes: dict[StepId, str] = field(default_factory=dict)
+    """Why the pod of an application's own step cannot start or keeps failing, while its Job runs."""
+    step_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    """Held while a person's decision about a step is journaled, or the step moves to another run."""
     notices: Notices = field(default_factory=Notices)
     name_samples: NameSamples = field(default_factory=NameSamples)
     kept_counts: KeptCounts = field(default_factory=KeptCounts)
@@ -499,6 +503,7 @@ class Context:
             served_mono=self.services.served_borrowers(),
             requests_per_s=self.traffic.requests_per_s(),
             uncovered_names=self.checks.uncovered(),
+            step_ledgers=history.step_ledgers,
             objects=tuple(
                 without_created(found, self.created) for _, found in sorted(self.seen_objects.items())
             ),
@@ -587,6 +592,7 @@ class Context:
             single_by_volume=self.observed.single_by_volume(),
             owned_objects=self.ledger.owned,
             deletions=self.releases.deletions.ordered,
+            step_ledgers=self.history.step_ledgers,
             databases=self.databases.states(now),
         )
 

@@ -17,6 +17,7 @@ from failover.model.policy import Policy, Workload, WorkloadRef
 from failover.model.records import OwnedName
 from failover.model.replication import DatabaseState
 from failover.model.service import ServiceHealth
+from failover.model.step_ledger import StepLedgers
 from failover.model.suspensions import Suspensions
 from failover.model.time import Now
 from failover.model.values import replace, value_type
@@ -93,6 +94,7 @@ class GuardContext:
     databases: Mapping[DatabaseName, DatabaseState] = field(default_factory=dict)
     suspensions: Suspensions = field(default_factory=dict)
     withheld: WithheldValues = field(default_factory=dict)
+    step_ledgers: StepLedgers = field(default_factory=dict)
 
     def has_single_writer(self, workload: Workload) -> bool:
         """Whether two replicas of it must never run at once."""

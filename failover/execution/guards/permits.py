@@ -18,7 +18,7 @@ from failover.execution.guards.rate_limit import changes_allowed_now
 from failover.execution.guards.record_rules import record_refusals
 from failover.execution.guards.rules import RULES, refuse
 from failover.execution.guards.scale_rules import control_plane_refusals, scale_refusals
-from failover.execution.runs.step_gate import TEMPORARY_REFUSALS, may_begin
+from failover.execution.runs.step_gate import TEMPORARY_REFUSALS, is_stopping, may_begin, prerequisite_state
 from failover.model.changes import (
     CronJobChange,
     DatabaseChange,
@@ -28,6 +28,7 @@ from failover.model.changes import (
     RecordsChange,
     RestartChange,
     ScaleChange,
+    StepJobChange,
 )
 from failover.model.cron_jobs import CronJobStep
 from failover.model.database_steps import DatabaseStep, RestartStep
@@ -38,6 +39,7 @@ from failover.model.reasons import Refusal
 from failover.model.scratch_names import SCRATCH, is_scratch
 from failover.model.step_names import step_name, step_name_by_id
 from failover.model.steps import ChangeRecordsStep, ObjectStep, ScaleStep
+from failover.model.team_steps import TeamStep
 from failover.model.zones import Zone
 from failover.planner.records.suspended_values import rebased
 
@@ -165,7 +167,9 @@ def grant_scratch(
 
 def _refusals(intent: Intent, run: Run, situation: GuardContext) -> Iterator[Refusal]:
     yield from _leadership_refusals(intent.epoch, situation)
-    if is_automatic(run.actor):
+    if _cleans_up_after_abort(intent, run):
+        pass  # the source's recovery may be the very reason for the abort
+    elif is_automatic(run.actor):
         yield from automation_refusals(run, situation)
     else:
         yield from recovered_source_refusals(run, situation)
@@ -184,6 +188,9 @@ def _refusals(intent: Intent, run: Run, situation: GuardContext) -> Iterator[Ref
                 yield from database_refusals(change, step, run, situation)
         case CronJobChange():
             yield from cron_job_refusals(change, run, situation)
+        case StepJobChange():
+            if not _needs_no_verdict(run, change.cluster):
+                yield from control_plane_refusals(change.cluster, run, situation)
         case RaiseFence() if _needs_no_verdict(run, change.cluster):
             pass
         case RaiseFence() | RestartChange():
@@ -192,10 +199,17 @@ def _refusals(intent: Intent, run: Run, situation: GuardContext) -> Iterator[Ref
             assert_never(change)
 
 
+def _cleans_up_after_abort(intent: Intent, run: Run) -> bool:
+    is_own = isinstance(intent.change, StepJobChange | RaiseFence)
+    return is_own and is_stopping(run) and any(step.definition.always for step in run.plan.team_steps)
+
+
 def _needs_no_verdict(run: Run, cluster: str) -> bool:
-    """Whether the run changes a database member or suspends a CronJob in this cluster. Either has just responded, so no verdict is
-    needed.
+    """Whether the run changes a database member, suspends a CronJob, or runs a source's or an owed step in this cluster. The
+    cluster has just responded, so no verdict is needed.
     """
+    if any(own.cluster == cluster and (own.in_source or own.is_in_owed_run) for own in run.plan.team_steps):
+        return True
     urgent = (one for one in run.plan.steps_in(cluster) if isinstance(one, DatabaseStep | CronJobStep))
     return any(isinstance(one, DatabaseStep) or one.suspend for one in urgent)
 
@@ -271,7 +285,7 @@ def _off_plan_refusals(intent: Intent, run: Run, situation: GuardContext) -> Ite
         yield refuse("halted", f"run {run.id} is {run.state}")
     if isinstance(change, RaiseFence):
         touched = any(
-            isinstance(step, ScaleStep | ObjectStep | DatabaseStep | RestartStep | CronJobStep)
+            isinstance(step, ScaleStep | ObjectStep | DatabaseStep | RestartStep | CronJobStep | TeamStep)
             for step in run.plan.steps_in(change.cluster)
         )
         if run.state.final or change.epoch != intent.epoch or not touched:
@@ -299,12 +313,18 @@ def _off_plan_refusals(intent: Intent, run: Run, situation: GuardContext) -> Ite
         for needed in step.needs
         if run.steps[needed].state is not StepState.DONE
     ]
-    if missing:
+    if missing and prerequisite_state(run, step) is not StepState.DONE:
         yield refuse("order", f"{step_name(step)} can start only after {', '.join(missing)}")
 
 
 def _matches_step(
-    change: ScaleChange | RecordsChange | ObjectChange | DatabaseChange | RestartChange | CronJobChange,
+    change: ScaleChange
+    | RecordsChange
+    | ObjectChange
+    | DatabaseChange
+    | RestartChange
+    | CronJobChange
+    | StepJobChange,
     step: object,
     run: Run,
     situation: GuardContext,
@@ -318,6 +338,10 @@ def _matches_step(
         case CronJobChange():
             wanted = (step.cluster, step.object, step.suspend) if isinstance(step, CronJobStep) else None
             return wanted == (change.cluster, change.object, change.suspend)
+        case StepJobChange():
+            is_job = isinstance(step, TeamStep) and not step.question and not step.job_was_sent
+            job = (step.cluster, step.definition.job, step.job_name) if isinstance(step, TeamStep) else None
+            return is_job and job == (change.cluster, change.template, change.name)
         case ObjectChange():
             return isinstance(step, ObjectStep) and _object_key(change) == _object_key(step)
         case ScaleChange():

@@ -21,8 +21,9 @@ from failover.model.journal import Run
 from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Application, ClusterEntry, OnShortage, Policy, TrafficOrder
-from failover.model.reasons import Refusal
+from failover.model.reasons import STEPS_FIRST, Refusal
 from failover.model.records import RecordChange, RecordType, ZoneChange, why_exceeds_steering
+from failover.model.step_ledger import NO_STEPS, owed_sentence
 from failover.model.steps import ChangeRecordsStep
 from failover.model.suspensions import AddressReason
 from failover.model.verdict import VerdictKind
@@ -272,6 +273,7 @@ def _value_refusals(
             "never-empty",
             f"{what} would hold {len(after)} values, but a record set requires at least one (a CNAME exactly one)",
         )
+    ledger = situation.step_ledgers.get(application.name, NO_STEPS)
     for value in sorted(after - before):
         owners = _clusters_with_endpoint(value, kind, situation)
         if not owners and not item.after.steered:  # a foreign secondary gets clients without being touched
@@ -279,6 +281,8 @@ def _value_refusals(
                 "unknown-endpoint",
                 f"cannot add {value} to the record set {what}: that address is not the endpoint of any cluster",
             )
+        elif owed := next(filter(None, (ledger.owed_before_return(entry.name) for entry in owners)), None):
+            yield refuse(STEPS_FIRST, owed_sentence(owed))
         elif owners and all(_is_down(entry, situation) for entry in owners):
             names = ", ".join(entry.name for entry in owners)
             yield refuse(

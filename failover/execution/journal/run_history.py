@@ -12,6 +12,7 @@ from functools import cached_property
 from operator import is_
 
 from failover.execution.guards.ongoing_outages import evacuated_regions
+from failover.execution.journal.step_ledgers import step_ledgers
 from failover.execution.journal.suspended import within_policy
 from failover.execution.runs.baseline_copies import (
     RecoveredBaseline,
@@ -42,6 +43,7 @@ from failover.model.plan import Shed
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.records import RecordSet
 from failover.model.snapshot import Displacement
+from failover.model.step_ledger import StepLedgers
 from failover.model.suspensions import AddressReason, Suspensions
 from failover.model.time import Now
 from failover.model.values import replace, value_type
@@ -137,6 +139,10 @@ class RunHistory:
     @cached_property
     def displacements(self) -> tuple[Displacement, ...]:
         return displacements(self.runs)
+
+    @cached_property
+    def step_ledgers(self) -> StepLedgers:
+        return step_ledgers(self.runs)
 
     @cached_property
     def shed(self) -> dict[ApplicationName, list[Shed]]:

@@ -8,6 +8,8 @@ further failed clusters.
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime, timedelta
 
+from failover.execution.runs.step_decisions import after_decision
+from failover.execution.runs.team_step_gate import has_begun
 from failover.model.changes import EffectResult, ObjectChange
 from failover.model.database_steps import DatabaseStep
 from failover.model.ids import RunId, StepId
@@ -23,16 +25,20 @@ from failover.model.journal import (
     RunApproved,
     RunClosed,
     RunHalted,
+    RunNarrowed,
     RunOpened,
     RunResumed,
     RunState,
     RunWidened,
+    StepDecided,
     StepDone,
     StepFailed,
     StepProgress,
     StepState,
 )
+from failover.model.plan import Plan
 from failover.model.steps import ChangeRecordsStep, ScaleStep, Step
+from failover.model.team_steps import TeamStep
 from failover.model.values import replace
 
 AUTOMATION = "automation"
@@ -126,6 +132,8 @@ def apply(run: Run | None, entry: JournalEntry) -> Run | None:
 
 
 def _on_opened(entry: JournalEntry, event: RunOpened) -> Run:
+    if event.carried is not None:
+        return replace(event.carried, epoch=entry.epoch)
     return Run(
         id=RunId(entry.run),
         state=RunState.RUNNING if event.approved else RunState.AWAITING_APPROVAL,
@@ -175,11 +183,20 @@ def _on_widened(run: Run, event: RunWidened, entry: JournalEntry) -> Run:
     return replace(run, plan=plan, steps=steps, widened=(*run.widened, event.reason), epoch=entry.epoch)
 
 
+def with_plan(run: Run, plan: Plan) -> Run:
+    """The run as if it had only the steps of `plan`, which are some of its own."""
+    steps = {step.id: run.steps[step.id] for step in plan.steps}
+    rest = replace(
+        run, plan=plan, steps=steps, dns_written=False, dns_landed=False, role_written=False, promoted=False
+    )
+    for step in plan.steps:
+        rest = _with_step_progress(rest, step.id, run.steps[step.id])
+    return rest
+
+
 def may_have_applied(progress: StepProgress) -> bool:
     """Whether the step's change has landed, or may have."""
-    if progress.state is StepState.INTENDED:
-        return True
-    return progress.result is not None and (progress.result.landed or progress.result is EffectResult.UNKNOWN)
+    return progress.may_have_applied
 
 
 def _desired_result(step: Step) -> object:
@@ -188,6 +205,8 @@ def _desired_result(step: Step) -> object:
         return (step.cluster, step.workload, step.field, step.after)
     if isinstance(step, ChangeRecordsStep):
         return (step.zone, tuple(change.after for change in step.changes))
+    if isinstance(step, TeamStep):
+        return step.job_name
     return replace(step, reason="", needs=())
 
 
@@ -249,6 +268,7 @@ def _on_step_done(run: Run, event: StepDone, entry: JournalEntry) -> Run:
         since=entry.at,
         note=event.note,
         verification=event.verification,
+        team_result=event.team_result,
     )
     run = _with_step_progress(run, event.step, progress)
     return replace(run, phases=_reached_phases(run, entry.at))
@@ -309,6 +329,8 @@ def _on_closed(run: Run, event: RunClosed, entry: JournalEntry) -> Run:
 _HANDLERS: dict[type, Callable[..., Run]] = {
     RunApproved: _on_approved,
     RunWidened: _on_widened,
+    RunNarrowed: lambda run, event, _: with_plan(run, event.plan),
+    StepDecided: lambda run, event, entry: after_decision(run, event, entry.at),
     IntentRecorded: _on_intent,
     EffectRecorded: _on_effect,
     StepDone: _on_step_done,
@@ -329,6 +351,8 @@ def _with_step_progress(run: Run, step: StepId, progress: StepProgress) -> Run:
         run = replace(run, steps={**run.steps, step: progress})
     if isinstance(_step(run, step), DatabaseStep) and may_have_applied(progress):
         return replace(run, role_written=True)
+    if isinstance(planned := _step(run, step), TeamStep) and planned.promotes:
+        return replace(run, promoted=run.promoted or has_begun(run, planned))
     if not isinstance(_step(run, step), ChangeRecordsStep):
         return run
     landed = run.dns_landed or (progress.result is EffectResult.APPLIED)

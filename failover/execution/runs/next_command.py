@@ -30,6 +30,8 @@ def command_line(kind: RunKind, domain: str, applications: Iterable[str], option
     """The command as it is typed: `failover evacuate west --application shop`. A prune with a `domain` empties a cluster."""
     if kind is RunKind.SUSPENSION:
         return "failover sync"
+    if kind is RunKind.OWED_STEPS:
+        return "failover step list"
     if kind.about_database:
         verb = (
             "rejoin"

@@ -24,12 +24,17 @@ from failover.model.reasons import (
     RUNS_TWICE,
     SHORTAGES,
     STARTS_EMPTY,
+    STEP_FAILED,
+    STEP_UNKNOWN,
+    STEP_WAITS,
+    STEPS_FIRST,
     SUGGEST_COMMAND,
     WORKLOAD_MISSING,
     Refusal,
 )
 from failover.model.step_names import steps_name
 from failover.model.steps import ChangeRecordsStep, Step, WaitObjectStep, is_change
+from failover.model.team_steps import StepResult
 from failover.model.text import counted, join_abbreviated, one_line
 from failover.model.values import replace, value_type
 
@@ -39,7 +44,7 @@ NEEDS_DNS_FIRST = "certificate=awaited"
 """The evidence of a deploy's wait that failed for the certificate of a cluster without clients."""
 BEST_EFFORT = (RunKind.REBALANCE, RunKind.PREPARATION)
 """These runs move what they can, and guarantee no final state."""
-NOT_ASKED_OF_AUTOMATION = ("mode", "busy", "no-writer")
+NOT_ASKED_OF_AUTOMATION = ("mode", "busy", "no-writer", STEP_WAITS)
 """Automation leaves such applications to a person or to another run."""
 LISTED_MAX = 2
 """A summary names this many shortfalls, and counts the rest."""
@@ -69,6 +74,7 @@ REMEDIES = {
     "no-writer": "",
     "host-missing": "make the database member's host name resolve",
     "manual": "",
+    STEPS_FIRST: "let the application's steps run",
     "missing-rights": "",
     "terminating": "wait until the terminating object is gone",
     "busy": "wait for the other run to end",
@@ -248,7 +254,13 @@ def _failed_steps(run: Run) -> Iterator[Shortfall]:
 
 def changes_made(run: Run) -> str:
     """How many of the run's changes are done, such as `3 of 5 changes were made and verified`."""
-    states = [run.steps[step.id].state for step in run.plan.steps if is_change(step)]
+    # A question, and a step that was skipped or is owed, have changed nothing.
+    idle = {
+        step.id
+        for step in run.plan.team_steps
+        if step.question or run.steps[step.id].team_result not in (None, StepResult.SUCCEEDED)
+    }
+    states = [run.steps[step.id].state for step in run.plan.steps if is_change(step) and step.id not in idle]
     done = states.count(StepState.DONE)
     if not states:
         return "no change was needed"
@@ -262,7 +274,8 @@ def changes_made(run: Run) -> str:
 def _only_refusals(run: Run) -> bool:
     """Whether each failed step is a change that a guard or its target refused, and not a target's silence or a timeout."""
     return all(
-        is_change(run.plan.by_id[step]) and refusal.code not in (*UNREACHABLE_CODES, TARGET_ERROR)
+        is_change(run.plan.by_id[step])
+        and refusal.code not in (*UNREACHABLE_CODES, TARGET_ERROR, STEP_FAILED, STEP_UNKNOWN)
         for step, refusal in _root_failures(run)
     )
 
@@ -440,6 +453,8 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
         )
     if first.code == KEEPS_WRITER:  # only a drain that stops replicas would move it, and none was asked for
         return "", ""
+    if first.code in (STEP_WAITS, STEP_FAILED, STEP_UNKNOWN):
+        return "", "failover step list"
     if first.code == WORKLOAD_MISSING:
         return "", SUGGEST_COMMAND
     if (command := _database_command(plan, first)) is not None:

@@ -11,12 +11,19 @@ from enum import StrEnum
 from typing import TypeGuard
 
 from failover.execution.runs.fold import AUTOMATION, may_have_applied
+from failover.execution.runs.team_step_gate import (
+    NEEDED_STEP_FAILED,
+    asks_person,
+    cleanup_prerequisite,
+    is_held,
+    state_for_dependents,
+)
 from failover.model.database_steps import DatabaseAction, DatabaseStep, WaitServedStep
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.journal import Run, RunState, StepProgress, StepState
 from failover.model.objects import ObjectAction, object_of
 from failover.model.plan import Plan, RunKind
-from failover.model.reasons import FAILING_CHECK, Refusal
+from failover.model.reasons import FAILING_CHECK, STEP_FAILED, STEP_UNKNOWN, STEP_WAITS, Refusal
 from failover.model.steps import (
     ChangeRecordsStep,
     ClusterStep,
@@ -30,6 +37,8 @@ from failover.model.steps import (
     WaitStep,
     target_of,
 )
+from failover.model.team_steps import TeamStep
+from failover.model.text import short_duration
 from failover.model.values import replace, value_type
 
 TEMPORARY_REFUSALS = frozenset(
@@ -141,9 +150,9 @@ def may_go(
             continue
         if finishing is not None and step.id not in finishing:
             continue
-        needed = StepState.DONE if progress.state is not StepState.PENDING else _prerequisite_state(run, step)
+        needed = StepState.DONE if progress.state is not StepState.PENDING else prerequisite_state(run, step)
         if needed is StepState.FAILED:
-            answers[step.id] = _fail("needed-step-failed", "skipped because a step that it depends on failed")
+            answers[step.id] = _fail(NEEDED_STEP_FAILED, "skipped because a step that it depends on failed")
         elif needed is StepState.DONE:
             answer = _answer_from_journal(run, step, progress, heard, now, blocked.get(step.id))
             patience_s = SUPERSEDED_TIMEOUT_S if is_superseded(run) else BLOCKED_TIMEOUT_S
@@ -173,6 +182,8 @@ def _answer_from_journal(
         return _fail(
             code, f"cluster {step.cluster} no longer answers, and this run is being replaced by another run"
         )
+    if isinstance(step, TeamStep):
+        return _answer_for_team_step(run, step, now)
     if isinstance(step, WaitStep):
         until = wait_began(run, step) + timedelta(seconds=step.seconds)
         return GO if now >= until else _wait("wait", step.reason, until)
@@ -202,6 +213,40 @@ def _answer_from_journal(
             sentence = f"given up after {silent_s:.0f} s: {blocked.refusal.sentence}"
         return _fail("target-silent", sentence)
     return GO
+
+
+def _answer_for_team_step(run: Run, step: TeamStep, now: datetime) -> StepAnswer:
+    """A Job's worker keeps its deadline. A question waits for as long as the policy allows, by default for ever."""
+    progress = run.steps[step.id]
+    if is_superseded(run):
+        return _fail(STEP_UNKNOWN, "its result is unknown, because this run is being replaced by another run")
+    if asks_person(run, step):
+        limit_s = step.definition.timeout_s if step.definition.question else 0.0
+        deadline = could_go_since(run, step) + timedelta(seconds=limit_s)
+        if limit_s and now >= deadline:
+            return _fail(STEP_FAILED, f"nobody has confirmed it within {short_duration(limit_s)}")
+        return _wait(STEP_WAITS, step.question, deadline if limit_s else now + timedelta(days=1))
+    if progress.not_before is not None and now < progress.not_before:
+        return _wait("back-off", progress.note or str(progress.result), progress.not_before)
+    if progress.state is StepState.PENDING and progress.attempts >= ATTEMPTS_MAX:
+        return _fail(STEP_FAILED, f"its Job could not be created: {progress.note or progress.result}")
+    return GO
+
+
+def steps_awaiting_person(run: Run) -> list[TeamStep]:
+    """The applications' own steps that have failed and hold their application, or that ask a question now."""
+    if run.state not in (RunState.RUNNING, RunState.HALTED) or is_stopping(run):
+        return []
+    return [
+        step
+        for step in run.plan.team_steps
+        if is_held(run, step)
+        or (
+            run.steps[step.id].state is StepState.PENDING
+            and asks_person(run, step)
+            and prerequisite_state(run, step) is StepState.DONE
+        )
+    ]
 
 
 def _answer_from_guards(blocked: BlockedStep | None, patience_s: float) -> StepAnswer:
@@ -284,7 +329,7 @@ def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
     Changes that were sent are read back. An application whose records changed in one zone changes in its other zones too, unless
     another run supersedes it. A single writer that was stopped is started where the plan says, or else where it ran. An object that
     was deleted to be replaced is created again, with its replicas. A database whose writer was demoted gets one again, and
-    a CronJob that was suspended is resumed.
+    a CronJob that was suspended is resumed. Of an application's own steps, a running Job ends, and the cleanups run.
     """
     begun = {
         step.id
@@ -309,6 +354,11 @@ def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
             chain.add(step.id)
     finishing = begun | stops | chain | _recreation_steps(run.plan, begun) | database_steps_to_finish(run)
     finishing |= _cron_job_resume_steps(run, begun)
+    for own in run.plan.team_steps:
+        if own.definition.always and not own.question and not is_superseded(run):
+            finishing.add(own.id)
+        elif own.id not in begun:
+            finishing.discard(own.id)
     return frozenset(
         step.id
         for step in run.plan.steps
@@ -423,11 +473,21 @@ def _silent_s(
     return (now - (since if last is None else max(since, last))).total_seconds()
 
 
-def _prerequisite_state(run: Run, step: Step) -> StepState:
+def prerequisite_state(run: Run, step: Step) -> StepState:
+    """Whether the step's turn has come (DONE), has yet to come (PENDING), or never will (FAILED)."""
+    needed = state_of_needs(run, step)
+    if isinstance(step, TeamStep) and step.definition.always:
+        return cleanup_prerequisite(run, step, needed, stopping=is_stopping(run))
+    return needed
+
+
+def state_of_needs(run: Run, step: Step) -> StepState:
     """What became of all steps that a step needs: FAILED if one has failed, DONE if all are done, else PENDING."""
     found = StepState.DONE
     for name in step.needs:
         state = run.steps[name].state
+        if state is not StepState.DONE and isinstance(needed := run.plan.by_id[name], TeamStep):
+            state = state_for_dependents(run, needed, stopping=is_stopping(run))
         if state is StepState.FAILED:
             return state
         if state is not StepState.DONE:

@@ -10,7 +10,14 @@ from typing import TypeAlias
 
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.outcome import changes_made, outcome_of, steps_by_error
-from failover.execution.runs.step_gate import NONE_BLOCKED, Blocked, StepClearance, is_stopping, may_go
+from failover.execution.runs.step_gate import (
+    NONE_BLOCKED,
+    Blocked,
+    StepClearance,
+    is_stopping,
+    may_go,
+    steps_awaiting_person,
+)
 from failover.model.journal import AbortRequested, Run, RunState, StepState
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
@@ -132,7 +139,7 @@ def _close(run: Run, *, stopping: bool) -> CloseRun | None:
         return CloseRun(
             state=RunState.ABORTED, sentence=_describe_abort(run, run.abort, changed, len(changing))
         )
-    if states.count(StepState.DONE) + failed < len(states):
+    if states.count(StepState.DONE) + failed < len(states) or steps_awaiting_person(run):
         return None
     if not failed:
         left = outcome_of(run.plan, run).summary

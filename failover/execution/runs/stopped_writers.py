@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 
 from failover.execution.runs.fold import may_have_applied
 from failover.execution.runs.step_gate import RESTART, is_writer_restart, lost_clusters
+from failover.execution.runs.team_step_gate import has_begun
 from failover.model.changes import EffectResult
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.journal import Run, StepProgress, StepState
@@ -61,6 +62,11 @@ def _restart_steps(run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
     starts = [step for step in steps if step.after > step.before]
     if not stops or not starts or any(is_writer_restart(step) for step in starts):
         return []
+    application = stops[0].application
+    if any(
+        own.promotes and own.application == application and has_begun(run, own) for own in run.plan.team_steps
+    ):
+        return []  # the target may be the primary
     if not all(_never_began(run.steps[step.id]) for step in starts):
         return []
     found: dict[ClusterName, int] = {}

@@ -1,0 +1,225 @@
+"""Carries out an application's own steps: creates each attempt's Job once, and reads it until it has ended.
+
+The Job's name follows from the move and the attempt, so any leader finds it, and Kubernetes refuses a second one. A result that
+cannot be read is unknown, and only a person answers that.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+from failover.controller.runs.apply_changes import apply_changes, read_back_entry
+from failover.controller.runs.raise_fence import FenceRaiser
+from failover.controller.state.context import Context
+from failover.execution.runs.step_gate import TARGET_ERROR, could_go_since, is_stopping, state_of_needs
+from failover.execution.runs.team_step_gate import has_begun
+from failover.model.changes import StepJobChange
+from failover.model.errors import Rejected, TargetError
+from failover.model.ids import ClusterName, StepId
+from failover.model.journal import Entry, Run, StepDone, StepFailed, StepState
+from failover.model.ports import Cluster
+from failover.model.reasons import STEP_FAILED, STEP_UNKNOWN, Refusal
+from failover.model.team_steps import (
+    JobStage,
+    JobTemplate,
+    MoveKind,
+    StepJobState,
+    StepPlace,
+    StepResult,
+    TeamStep,
+)
+from failover.model.text import short_duration
+
+Reading = TypeVar("Reading")
+
+POLL_S, READ_TIMEOUT_S = 0.5, 3.0
+GRACE_S = 60.0
+"""How long after its timeout a Job may take to be reported as failed. Its pod gets 30 s to stop by default."""
+SOURCE_SILENCE_S, SOURCE_START_S = 5.0, 30.0
+"""In a failover, a source counts as lost if it cannot be read, or starts no pod for a step, for this long."""
+
+
+class TeamStepJobs:
+    def __init__(self, context: Context, fences: FenceRaiser) -> None:
+        self._context, self._fences = context, fences
+        self._silent_since: dict[StepId, float] = {}
+
+    async def round(self, run: Run, step: TeamStep) -> None:
+        """Take the step one stage further, or pause for a moment."""
+        if step.is_in_lost_source and not run.steps[step.id].attempts:
+            await self._end(run, step, _without_cluster(step, f"{step.cluster} is lost"))
+        elif step.question or step.definition.job is None:
+            note = "the old primary takes no writes, so nobody was asked"
+            await self._end(run, step, StepDone(step=step.id, note=note, team_result=StepResult.NOT_NEEDED))
+        else:
+            try:
+                await self._advance(run, step, step.definition.job)
+            except TargetError as error:
+                await self._on_silence(run, step, error)
+
+    async def _advance(self, run: Run, step: TeamStep, template: JobTemplate) -> None:
+        context, progress = self._context, run.steps[step.id]
+        job = await self._read(
+            step.cluster, lambda port: port.read_step_job(template.namespace, step.job_name)
+        )
+        exists = job.stage is not JobStage.ABSENT
+        if progress.state is StepState.INTENDED and progress.intent is not None:
+            note = f"read back: Job {step.job_name} {'exists' if exists else 'does not exist'}"
+            await context.append([(run.id, read_back_entry(progress.intent, landed=exists, note=note))])
+        elif exists:
+            self._silent_since.pop(step.id, None)
+            context.blocked_steps.target_answers(run.id, [step.id])
+            await self._follow(run, step, job)
+        elif has_begun(run, step):
+            await self._fail(
+                run, step, STEP_UNKNOWN, f"its result is unknown, because Job {step.job_name} was deleted"
+            )
+        else:
+            await self._create(run, step, template)
+
+    async def _create(self, run: Run, step: TeamStep, template: JobTemplate) -> None:
+        context = self._context
+        state = await self._read(step.cluster, lambda port: port.read_step_template(template))
+        self._silent_since.pop(step.id, None)
+        context.blocked_steps.target_answers(run.id, [step.id])
+        if not state.exists:
+            await self._fail(run, step, STEP_FAILED, f"CronJob {template} does not exist in {step.cluster}")
+        elif step.definition.discards_data and step.cluster in context.services.published(
+            step.move.application
+        ):
+            await self._fail(run, step, STEP_FAILED, f"it discards data, and {step.cluster} serves clients")
+        elif self._waited_s(run, step) > step.definition.timeout_s + GRACE_S:
+            await self._fail(run, step, STEP_FAILED, f"its Job could not be created within {_timeout(step)}")
+        elif await self._fences.raise_fence(run, step.cluster, [step.id]):
+            change = StepJobChange(
+                cluster=step.cluster,
+                cluster_uid=context.observed.identities.get(step.cluster, ""),
+                application=step.move.application,
+                template=template,
+                digest=state.digest,
+                name=step.job_name,
+                timeout_s=step.definition.timeout_s,
+                environment=self._environment(run, step),
+            )
+            await apply_changes(context, run, [(step.id, change)], parallel=1, completed=lambda *_: [])
+
+    async def _follow(self, run: Run, step: TeamStep, job: StepJobState) -> None:
+        """End the step if its Job has ended. A Job that has run out of time has lost its pods, so their cause is remembered."""
+        causes, waited_s = self._context.step_causes, self._waited_s(run, step)
+        if job.stage is JobStage.SUCCEEDED:
+            note = f"Job {step.job_name} succeeded" + (f": {job.message}" if job.message else "")
+            await self._end(run, step, StepDone(step=step.id, note=note, team_result=StepResult.SUCCEEDED))
+        elif job.stage is JobStage.FAILED:
+            details = dict.fromkeys(filter(None, (job.cause, causes.get(step.id), job.message)))
+            await self._fail(run, step, STEP_FAILED, ": ".join((f"Job {step.job_name} failed", *details)))
+        elif (
+            _may_lose_cluster(step)
+            and not step.is_in_owed_run
+            and not job.has_started
+            and waited_s > SOURCE_START_S
+        ):
+            await self._end(run, step, _without_cluster(step, f"{step.cluster} starts no pod for it"))
+        elif waited_s > step.definition.timeout_s + GRACE_S:
+            cause = f": {job.cause}" if job.cause else ""
+            sentence = f"its result is unknown, because Job {step.job_name} has not ended within {_timeout(step)}{cause}"
+            await self._fail(run, step, STEP_UNKNOWN, sentence)
+        else:
+            if job.cause or job.has_started:
+                causes[step.id] = job.cause
+            await self._context.ports.clock.sleep(POLL_S)
+
+    async def _on_silence(self, run: Run, step: TeamStep, error: TargetError) -> None:
+        context = self._context
+        now = context.now().mono
+        silent_s = now - self._silent_since.setdefault(step.id, now)
+        is_refused = isinstance(error, Rejected)
+        if not is_refused and _may_lose_cluster(step) and silent_s >= SOURCE_SILENCE_S:
+            await self._end(run, step, _without_cluster(step, f"{step.cluster} does not answer"))
+        elif is_refused or (
+            silent_s >= SOURCE_SILENCE_S and self._waited_s(run, step) > step.definition.timeout_s
+        ):
+            if has_begun(run, step):
+                sentence = f"its result is unknown, because Job {step.job_name} cannot be read: {error}"
+                await self._fail(run, step, STEP_UNKNOWN, sentence)
+            else:
+                await self._fail(run, step, STEP_FAILED, f"its Job could not be created: {error}")
+        else:
+            context.block_step(run, step.id, Refusal(code=TARGET_ERROR, sentence=str(error)))
+            await context.ports.clock.sleep(POLL_S)
+
+    def _waited_s(self, run: Run, step: TeamStep) -> float:
+        """Seconds since the Job was sent, or else since it could have been."""
+        progress = run.steps[step.id]
+        since = progress.intended_at if progress.may_have_applied else None
+        return (self._context.now().wall - (since or could_go_since(run, step))).total_seconds()
+
+    async def _read(self, cluster: ClusterName, read: Callable[[Cluster], Awaitable[Reading]]) -> Reading:
+        """Raises TargetError."""
+        port = self._context.ports.clusters.get(cluster)
+        if port is None or cluster in self._context.observed.identity_mismatches:
+            raise TargetError(f"the controller has no usable connection to {cluster}", target=cluster)
+        try:
+            async with asyncio.timeout(READ_TIMEOUT_S):
+                return await read(port)
+        except TimeoutError:
+            raise TargetError(f"{cluster}: no answer in time", target=cluster) from None
+
+    async def _fail(self, run: Run, step: TeamStep, code: str, sentence: str) -> None:
+        await self._end(run, step, StepFailed(step=step.id, refusal=Refusal(code=code, sentence=sentence)))
+
+    async def _end(self, run: Run, step: TeamStep, entry: Entry) -> None:
+        await self._context.append([(run.id, entry)])
+        self._silent_since.pop(step.id, None)
+        self._context.step_causes.pop(step.id, None)
+        self._context.blocked_steps.remove(run.id, step.id)
+
+    def _environment(self, run: Run, step: TeamStep) -> tuple[tuple[str, str], ...]:
+        """The variables of the Job's containers. They hold names and fixed words, never a person's text."""
+        move, region_of = step.move, self._context.policy.fleet.region_of
+        source = step.cluster if step.in_source else next(iter(move.sources), ClusterName(""))
+        target = move.target if step.in_source else step.cluster
+        variables = {
+            "APPLICATION": move.application,
+            "STEP": step.name,
+            "SOURCE": source,
+            "SOURCE_REGION": region_of.get(source, ""),
+            "TARGET": target,
+            "TARGET_REGION": region_of.get(target, ""),
+            "DURING": move.during.value,
+            "SOURCE_LOST": str(source in move.lost or (step.in_source and step.is_in_owed_run)).lower(),
+            "OUTCOME": self._outcome(run, step),
+            "REHEARSAL": str(move.rehearsal).lower(),
+            "KEY": step.key,
+        }
+        return tuple((f"FAILOVER_{name}", value) for name, value in variables.items())
+
+    def _outcome(self, run: Run, step: TeamStep) -> str:
+        """How the move stands: `running` until the clients have moved, then `moved`; for a cleanup also `failed` or `aborted`."""
+        ledger = self._context.history.step_ledgers.get(step.move.application)
+        has_moved = ledger is not None and any(
+            record.moved_clients for record in ledger.moves if record.move.id == step.move.id
+        )
+        if step.is_in_owed_run:
+            return "moved" if has_moved else "aborted"
+        if step.definition.at is not StepPlace.AFTER:
+            return "running"
+        if state_of_needs(run, step) is StepState.DONE:
+            return "moved"
+        return "aborted" if is_stopping(run) else "failed"
+
+
+def _may_lose_cluster(step: TeamStep) -> bool:
+    """Whether the step gives up on a cluster that is gone. In a planned move, and in a target, that is a failure."""
+    return step.is_in_owed_run or (step.in_source and step.move.during is MoveKind.FAILOVER)
+
+
+def _without_cluster(step: TeamStep, why: str) -> StepDone:
+    if step.definition.owed_if_lost or step.is_in_owed_run:
+        return StepDone(
+            step=step.id, note=f"{why}, so the step runs when it returns", team_result=StepResult.OWED
+        )
+    return StepDone(step=step.id, note=f"{why}, so the step is skipped", team_result=StepResult.LOST)
+
+
+def _timeout(step: TeamStep) -> str:
+    return short_duration(step.definition.timeout_s)

@@ -1,0 +1,143 @@
+"""What earlier runs say about an application's own steps: which moves they belong to, which are over, and which are owed."""
+
+from collections.abc import Iterable, Mapping
+
+from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
+from failover.model.team_steps import StepMove, StepPlace, StepResult, TeamStep
+from failover.model.values import replace, value_type
+
+
+@value_type
+class StepRecord:
+    """A step as the latest run that had it left it.
+
+    `has_begun`: its Job was created, or may have been, or a person has confirmed it. `is_tolerated`: it failed, with
+    `onFailure: continue`. `is_in_run`: a run is still working on it.
+    """
+
+    step: TeamStep
+    run: RunId
+    result: StepResult | None = None
+    has_begun: bool = False
+    is_tolerated: bool = False
+    is_in_run: bool = False
+
+    @property
+    def is_over(self) -> bool:
+        return self.is_tolerated or self.result not in (None, StepResult.OWED)
+
+    @property
+    def took_effect(self) -> bool:
+        return self.result in (StepResult.SUCCEEDED, StepResult.CONFIRMED)
+
+    @property
+    def continued(self) -> TeamStep:
+        """The step for another run, which reads the Job that may exist and creates no second one."""
+        was_sent = self.has_begun and not self.is_in_run and not self.step.question
+        return replace(self.step, needs=(), job_was_sent=self.step.job_was_sent or was_sent)
+
+
+@value_type
+class MoveRecord:
+    """One move. `moved_clients`: DNS has changed. `may_continue`: a plan for the same clusters belongs to this move.
+
+    `is_abandoned`: it moved no clients, and a person has said that its promotion is undone.
+    """
+
+    move: StepMove
+    steps: Mapping[StepId, StepRecord]
+    moved_clients: bool
+    may_continue: bool
+    is_abandoned: bool = False
+
+    @property
+    def promotion(self) -> StepRecord | None:
+        """The first promotion that has begun."""
+        begun = (record for record in self.steps.values() if record.step.promotes and record.has_begun)
+        return None if self.is_abandoned else next(begun, None)
+
+    @property
+    def is_half_made(self) -> bool:
+        """The target may be the primary, but the clients are still in the source."""
+        return self.promotion is not None and not self.moved_clients
+
+    @property
+    def owed(self) -> tuple[StepRecord, ...]:
+        """The steps that must run although their move no longer waits for them, including those that are running for that reason.
+
+        A lost source's steps are owed once the clients have left it. A cleanup is owed once any step has begun.
+        """
+        any_has_begun = any(record.has_begun for record in self.steps.values())
+        return tuple(
+            record
+            for record in self.steps.values()
+            if not record.is_over
+            if record.result is StepResult.OWED or not record.is_in_run or record.step.is_in_owed_run
+            if (record.step.definition.owed_if_lost and self.moved_clients)
+            or (record.step.definition.always and any_has_begun)
+        )
+
+
+@value_type
+class StepLedger:
+    """One application's moves with steps, the oldest first."""
+
+    moves: tuple[MoveRecord, ...] = ()
+
+    @property
+    def latest(self) -> MoveRecord | None:
+        return self.moves[-1] if self.moves else None
+
+    @property
+    def last_promoting_move(self) -> MoveRecord | None:
+        promoting = (move for move in reversed(self.moves) if move.move.promotes)
+        return next((move for move in promoting if move.moved_clients or move.promotion), None)
+
+    @property
+    def primary(self) -> ClusterName | None:
+        """The cluster that was promoted last, or may have been."""
+        move = self.last_promoting_move
+        return move.move.target if move else None
+
+    @property
+    def owed(self) -> tuple[StepRecord, ...]:
+        return tuple(record for move in self.moves for record in move.owed)
+
+    def owed_before_return(self, cluster: ClusterName) -> TeamStep | None:
+        """The first step that must run in the cluster before it gets clients again."""
+        owed = (record.step for move in self.moves if move.moved_clients for record in move.owed)
+        return next((step for step in owed if step.cluster == cluster and step.definition.owed_if_lost), None)
+
+
+StepLedgers = Mapping[ApplicationName, StepLedger]
+NO_STEPS = StepLedger()
+
+
+def owed_sentence(step: TeamStep) -> str:
+    """Why the step's cluster gets no clients."""
+    application = step.move.application
+    return (
+        f"no client of {application} returns to {step.cluster} before its step {step.name} has run there. "
+        f"`failover step list {application}` shows what the step waits for"
+    )
+
+
+def repeats_after_cleanup(records: Iterable[StepRecord], *, moved_clients: bool) -> dict[StepId, TeamStep]:
+    """The steps that run again when a move goes on after its cleanup has run.
+
+    The cleanup always does. It has undone the preparation, for example made the source writable again, so the preparing Jobs
+    run again too, unless the move is past them. A promotion is never repeated.
+    """
+    records = list(records)
+    cleanups = [record for record in records if record.step.definition.always and record.has_begun]
+    is_past = moved_clients or any(record.step.promotes and record.took_effect for record in records)
+    preparations = [
+        record
+        for record in records
+        if cleanups and not is_past and record.result is StepResult.SUCCEEDED
+        if record.step.definition.at is not StepPlace.AFTER and not record.step.definition.discards_data
+    ]
+    return {
+        record.step.id: replace(record.step.next_attempt, round=record.step.round + 1)
+        for record in (*preparations, *cleanups)
+    }
