@@ -11,13 +11,21 @@ from typing import Any, TypeVar
 from failover.kube.apply.client import ObjectClient
 from failover.kube.apply.readiness import read_readiness
 from failover.kube.apply.removal import ObjectRemover
+from failover.kube.connection.responses import Forbidden
 from failover.kube.fence import APPLICATION_LABEL
 from failover.kube.workloads.cron_jobs import CronJobs
 from failover.lab.fakes.cluster_world import ClusterWorld
 from failover.lab.fakes.objects import InMemoryRequests
 from failover.lab.fakes.waiting_replicas import waiting_replicas
 from failover.lab.fakes.workloads import HPA_CONTROLLER, InMemoryWorkload
-from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.changes import (
+    CronJobChange,
+    ObjectChange,
+    RaiseFence,
+    RestartChange,
+    ScaleChange,
+    StepJobChange,
+)
 from failover.model.cron_jobs import CronJobState
 from failover.model.errors import (
     Conflict,
@@ -51,6 +59,7 @@ from failover.model.objects import (
 from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.steps import ScaleField
+from failover.model.team_steps import JobTemplate, StepJobState, TemplateState
 from failover.model.values import replace
 
 T = TypeVar("T")
@@ -186,6 +195,32 @@ class InMemoryCluster:
         self._check_identity(change.cluster_uid)
         return await self._cron_jobs.set(permit, change)
 
+    async def read_step_template(self, template: JobTemplate) -> TemplateState:
+        await self._reach()
+        self._check_step_permissions()
+        return self._world.step_jobs.template_state(template)
+
+    async def create_step_job(self, permit: Permit, change: StepJobChange) -> None:
+        def create() -> None:
+            self._check_step_permissions()
+            self._commit(permit, lambda: self._world.step_jobs.create(change))
+
+        await self._write(permit, change.cluster_uid, create)
+
+    async def read_step_job(self, namespace: str, name: str) -> StepJobState:
+        await self._reach()
+        self._check_step_permissions()
+        return self._world.step_jobs.job_state(namespace, name)
+
+    async def step_obstacle(self, application: ApplicationName, template: JobTemplate) -> str:
+        del application  # a fake refuses no dry run
+        await self._reach()
+        return self._world.step_jobs.obstacle(template)
+
+    def _check_step_permissions(self) -> None:
+        if self._world.step_jobs.forbidden:
+            raise Forbidden(f"{self.name}: 403 Forbidden: no permission for Jobs", target=self.name)
+
     async def _write(self, permit: Permit, uid: str, execute: Callable[[], T]) -> T:
         """Send a write: reach the server, check the permit once more (I22), then execute it."""
         await self._reach()
@@ -275,14 +310,22 @@ class InMemoryCluster:
     def _execute(
         self, permit: Permit, method: str, path: str, body: Any, content_type: str
     ) -> dict[str, Any]:
+        def store() -> dict[str, Any]:
+            item = self._requests.execute(method, path, body, content_type)
+            done = self._world.objects.deleted if method == "DELETE" else self._world.objects.applied
+            done.append(path.partition("?")[0])
+            return item
+
+        return self._commit(permit, store)
+
+    def _commit(self, permit: Permit, store: Callable[[], T]) -> T:
+        """Call `store` unless the fence or an injected conflict refuses the write. The answer may then be lost."""
         faults = self._world.faults
         self._check_fence(int(permit.epoch))
         if faults.conflicts:
             faults.conflicts -= 1
             raise Conflict("the object has been modified", target=self.name)
-        item = self._requests.execute(method, path, body, content_type)
-        done = self._world.objects.deleted if method == "DELETE" else self._world.objects.applied
-        done.append(path.partition("?")[0])
+        item = store()
         if faults.lose_answers:
             faults.lose_answers -= 1
             raise OutcomeUnknown("the connection broke after the request was sent", target=self.name)

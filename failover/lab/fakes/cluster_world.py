@@ -9,6 +9,7 @@ from typing import Any
 
 from failover.lab.fakes.nodes import NodeReport, place_on_nodes, report_nodes
 from failover.lab.fakes.objects import InMemoryObjects
+from failover.lab.fakes.step_jobs import InMemoryStepJobs
 from failover.lab.fakes.workloads import ClusterFaults, InMemoryWorkload
 from failover.model.fence_copies import CopyKey
 from failover.model.holds import NO_HOLDS
@@ -44,6 +45,7 @@ class ClusterWorld:
         self.holds = NO_HOLDS
         self.writes: list[tuple[str, str, int]] = []
         self.objects = InMemoryObjects(self)
+        self.step_jobs = InMemoryStepJobs(name, clock, is_dead=lambda: self.faults.down)
 
     def add(self, ref: WorkloadRef, replicas: int, *, single_writer: bool = False) -> InMemoryWorkload:
         """Add an object with all replicas ready. One that is created again has a later version, as in Kubernetes."""
