@@ -32,7 +32,7 @@ from failover.model.probe_options import ProbeOptions
 from failover.model.replicas import ReleasedWorkload, ReplicaMode
 from failover.model.resources import Resources
 from failover.model.schedule import Schedule, Window
-from failover.model.team_steps import StepDefinition
+from failover.model.team_steps import JobTemplate, StepDefinition
 from failover.model.timing import Timing
 from failover.model.traffic import Prometheus, RequestQueries, StatedLoad
 from failover.model.user import User
@@ -463,6 +463,12 @@ class Application:
             return tuple(one.ref for one in self.entries)
         selected = (one.template.ref for one in self.selectors if cluster in one.clusters)
         return (*self.workloads_at(cluster), *selected)
+
+    def step_templates_at(self, cluster: ClusterName | None) -> tuple[JobTemplate, ...]:
+        """The CronJobs from which its steps may create Jobs in a cluster, or in any for None."""
+        if cluster not in (None, *self.clusters, *(rule.cluster for rule in self.placement)):
+            return ()
+        return tuple(dict.fromkeys(step.job for step in self.steps if step.job is not None))
 
     @property
     def beside(self) -> DatabaseName | None:

@@ -190,9 +190,15 @@ def _with_pushed(policy: Policy, pushed: LoadResult | None) -> Policy:
     """Adds the controllers' applications and databases, so that an outdated folder takes none of their permissions away."""
     if pushed is None:
         return policy
+    # Only the controllers know a team's steps, and only the folder places the application in a new cluster.
+    pushed_steps = {application.name: application.steps for application in pushed.policy.applications}
+    local = (
+        replace(application, steps=(*application.steps, *pushed_steps.get(application.name, ())))
+        for application in policy.applications
+    )
     return replace(
         policy,
-        applications=(*policy.applications, *pushed.policy.applications),
+        applications=(*local, *pushed.policy.applications),
         databases=(*policy.databases, *pushed.policy.databases),
     )
 

@@ -26,7 +26,12 @@ from failover.kube.fence import (
 from failover.kube.holds_policy import HOLDS_API, HOLDS_POLICY, holds_specs
 from failover.kube.permissions import spare_roles
 from failover.kube.permissions.database_permissions import database_permissions
-from failover.kube.permissions.table import CLUSTER_WIDE, FENCE_PERMISSION, workload_permission_rows
+from failover.kube.permissions.table import (
+    CLUSTER_WIDE,
+    FENCE_PERMISSION,
+    step_permissions,
+    workload_permission_rows,
+)
 from failover.kube.workloads import scaled_objects
 from failover.model.ids import ClusterName
 from failover.model.objects import Manifest, Manifests
@@ -69,7 +74,13 @@ def manifest(
     objects = [objects_at(each, cluster) for each in manifests]
     restorable = shipped_namespaces(objects) if fence else set()
     roles = roles_for(
-        refs, objects, subject, plurals or {}, database_permissions(policy, cluster), restorable=restorable
+        refs,
+        objects,
+        subject,
+        plurals or {},
+        database_permissions(policy, cluster),
+        confined=step_permissions(policy, cluster),
+        restorable=restorable,
     )
     if fence:
         documents += _spare_roles_policy()  # before the permissions that it confines
@@ -130,13 +141,14 @@ def roles_for(
     plurals: Plurals,
     named: Sequence[RbacPermission] = (),
     *,
+    confined: Sequence[RbacPermission] = (),
     restorable: Collection[str] = (),
 ) -> list[dict[str, Any]]:
     """The roles and bindings needed to scale these workloads and manage these applications' objects. `named`: further permissions.
 
     Each namespace gets a Role for its objects. `restorable`: namespaces that also get a spare role. Kinds used in a namespace
     that the manifests create are readable cluster-wide, except Secrets and ConfigMaps, so the inventory stays readable if that
-    namespace is deleted.
+    namespace is deleted. `confined`: further permissions that never extend beyond their namespace.
     """
     objects = [item for each in applications for item in each]
     refs = sorted({*workloads, *(ref for item in objects if (ref := item.ref.workload) is not None)}, key=str)
@@ -155,10 +167,11 @@ def roles_for(
 
     documents = role("ClusterRole", "failover", "", [row.rule().document() for row in CLUSTER_WIDE], subject)
     namespaces = {ref.namespace for ref in refs} | {item.ref.namespace for item in objects}
-    namespaces |= {right[4] for right in named}
+    namespaces |= {right[4] for right in (*named, *confined)}
     binding_rights: list[RbacPermission] = []
     for namespace in sorted(namespaces - {""}):
         rules = rules_in({namespace}, everywhere=False) + handed.get(namespace, [])
+        rules += _named_rules(right for right in confined if right[4] == namespace)
         documents += role("Role", NAMESPACE_ROLE, namespace, rules, subject)
         if namespace in restorable:
             documents.append(
@@ -176,13 +189,16 @@ def roles_for(
 
 
 def cluster_specific_namespaces(policy: Policy) -> dict[str, tuple[ClusterName, ...]]:
-    """Namespaces of workloads and databases that not every cluster may run, with the clusters that need them."""
+    """Namespaces of workloads, steps and databases that not every cluster may run, with the clusters that need them."""
     found: dict[str, set[ClusterName]] = {}
     for app in policy.applications:
         for workload in app.entries:
             found.setdefault(workload.ref.namespace, set()).update(
                 rule.cluster for rule in workload.placement
             )
+        for cluster in policy.fleet.clusters:
+            for template in app.step_templates_at(cluster.name):
+                found.setdefault(template.namespace, set()).add(cluster.name)
     for member in (one for database in policy.databases for one in database.members if one.namespace):
         found.setdefault(member.namespace, set()).add(member.cluster)
     every = {entry.name for entry in policy.fleet.clusters}

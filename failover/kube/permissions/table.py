@@ -8,8 +8,10 @@ from dataclasses import dataclass
 
 from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
 from failover.kube.workloads import scaled_objects
-from failover.model.policy import WorkloadRef
+from failover.model.ids import ClusterName
+from failover.model.policy import Policy, WorkloadRef
 from failover.model.rbac import RbacPermission, RbacRule
+from failover.model.team_steps import JobTemplate
 
 AUTOSCALER_STATUS_MAP = "cluster-autoscaler-status"
 
@@ -91,6 +93,24 @@ def workload_permission_rows(refs: Sequence[WorkloadRef]) -> Iterator[Permission
     if all(ref.object_kind == "StatefulSet" for ref in refs):
         claims = ""
     yield PermissionRow("", "persistentvolumeclaims", optional="get", otherwise=claims)
+
+
+def template_permissions(template: JobTemplate) -> tuple[RbacPermission, ...]:
+    """The permissions to create a step's Job and to read it back. `CLUSTER_WIDE` already allows listing its pods."""
+    rows = (
+        PermissionRow("batch", "cronjobs", required="get", names=(template.name,)),
+        PermissionRow("batch", "jobs", required="create get"),  # RBAC cannot limit `create` by name
+    )
+    return tuple(right for row in rows for right in row.rule().rights(template.namespace))
+
+
+def step_permissions(policy: Policy, cluster: ClusterName | None) -> list[RbacPermission]:
+    """The permissions for all applications' steps in one cluster, or in all clusters if `cluster` is None."""
+    permissions: list[RbacPermission] = []
+    for application in policy.applications:
+        for template in application.step_templates_at(cluster):
+            permissions += template_permissions(template)
+    return list(dict.fromkeys(permissions))
 
 
 def required_permissions(workloads: Sequence[WorkloadRef], *, fence: bool) -> tuple[RbacPermission, ...]:
