@@ -73,6 +73,7 @@ def consequences_of(
         *_cluster_consequences(change, lasting),
         *_application_consequences(change),
         *_workload_consequences(change),
+        *_step_consequences(change),
         *_dns_name_consequences(change),
         *_zone_consequences(change),
         *(found for one in lasting for found in _move_consequences(change, one)),
@@ -254,6 +255,40 @@ def _selector_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
                 )
 
 
+def _step_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
+    """Yields the steps that no longer run, and the applications whose steps need permissions that no step needed before."""
+    granted = {
+        (cluster, template)
+        for old in change.old_applications.values()
+        if old.steps
+        for cluster in change.old_clusters
+        for template in old.step_templates_at(cluster)
+    }
+    for name, new in sorted(change.new_applications.items()):
+        old, kept = change.old_applications.get(name), {step.name for step in new.steps}
+        if removed := [step.name for step in (old.steps if old else ()) if step.name not in kept]:
+            yield Consequence(
+                code="step-leaves",
+                subject=name,
+                cause=f"application/{name}",
+                sentence=f"application {name} loses steps, so later moves neither run them nor wait for them: "
+                f"{join_abbreviated(removed)}",
+            )
+        lacking = [
+            cluster
+            for cluster in (change.new_clusters if new.steps else ())
+            if any((cluster, template) not in granted for template in new.step_templates_at(cluster))
+        ]
+        if lacking:
+            yield Consequence(
+                code="step-needs-permissions",
+                subject=name,
+                cause=f"application/{name}",
+                sentence=f"the steps of application {name} need new permissions in {join_abbreviated(lacking)}: a cluster "
+                "administrator grants them by running `failover join CONTEXT` again for each of these clusters",
+            )
+
+
 def _dns_name_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
     for key, old in sorted(change.old_names.items()):
         zone, name, kind = key
@@ -377,6 +412,9 @@ def _describe_application_change(change: _TwoPolicies, move: OngoingMove, name: 
     keys = ((one.zone, absolute_name(one.name), one.record_type.value) for one in old.dns)
     if gone := sorted({key[1] for key in keys if key not in change.new_names}):
         return f"application {name} no longer lists the DNS name {join_abbreviated(gone)}, so its records stay as they are now"
+    if old.steps != new.steps and not move.suspended:
+        follows = "the run keeps its original steps" if move.run else "the failback will use the new steps"
+        return f"the steps of application {name} change, and {follows}"
     if _placement_changed(old, new) and not move.suspended:
         follows = "the run keeps its original plan" if move.run else "the failback will use the new placement"
         return f"the placement of application {name} changes, and {follows}"

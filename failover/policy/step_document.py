@@ -1,10 +1,11 @@
 """An entry of an Application's `steps`."""
 
 import re
-from typing import Literal
+from typing import Annotated, Any, Literal
 
-from pydantic import Field, model_validator
+from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, model_validator
 
+from failover.model.objects import ObjectRef
 from failover.model.team_steps import (
     JOB_TIMEOUT_S,
     JobTemplate,
@@ -13,23 +14,65 @@ from failover.model.team_steps import (
     StepPlace,
     StepSite,
 )
-from failover.policy.fields import Document, Duration, Name, OneLine
+from failover.policy.fields import Document, Duration, Name, OneLine, quote_value
 
 TEMPLATE_PATTERN = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?/[a-z0-9]([-a-z0-9.]{0,50}[a-z0-9])?")
+
+_MOVE_KIND = {"enum": [kind.value for kind in MoveKind], "type": "string"}
+
+
+def _step_name(value: str) -> str:
+    if "." in value:
+        raise ValueError("begins the name of the step's Job: use only lower-case letters, digits and -")
+    return value
+
+
+def _template(value: str) -> str:
+    if not TEMPLATE_PATTERN.fullmatch(value):
+        example = f"NAMESPACE/{value}" if TEMPLATE_PATTERN.fullmatch(f"a/{value}") else "shop/promote-search"
+        raise ValueError(
+            f"{quote_value(value)} is not the namespace and name of a CronJob, such as {example}"
+        )
+    return value
+
+
+def _question(value: Any) -> Any:
+    if not isinstance(value, str) or not value.strip():
+        raise ValueError('must be the question for the person on call, such as "Is the old site stopped?"')
+    return value
+
+
+def _move_kinds(value: Any) -> Any:
+    """Accepts one kind without brackets."""
+    kinds = [value] if isinstance(value, str) else value
+    if not isinstance(kinds, list) or not kinds or any(kind not in tuple(MoveKind) for kind in kinds):
+        raise ValueError(
+            f"must be failover, drain or failback, or a list such as [failover, drain], not {quote_value(value)}"
+        )
+    return kinds
+
+
+MoveKinds = Annotated[
+    list[Literal["failover", "drain", "failback"]],
+    BeforeValidator(_move_kinds),
+    WithJsonSchema({"anyOf": [{"type": "array", "items": _MOVE_KIND, "minItems": 1}, _MOVE_KIND]}),
+]
 
 
 class StepDocument(Document):
     """A step of your own in a move (docs/guides/steps.md). It has exactly one of `job` and `confirm`."""
 
-    name: Name = Field(description="Name of the step, unique within the application.")
+    name: Annotated[Name, AfterValidator(_step_name)] = Field(
+        description="Name of the step, unique within the application."
+    )
     at: Literal["before", "promote", "after"] = Field(
         description="`before`: before the move's first change. `promote`: when the primary cluster changes, after the "
         "database and before DNS. `after`: once DNS has changed, before old replicas stop."
     )
-    job: OneLine | None = Field(
+    job: Annotated[str, AfterValidator(_template)] | None = Field(
         None, description="`NAMESPACE/NAME` of a suspended CronJob. The step creates a Job from it."
     )
-    confirm: OneLine | None = Field(
+    confirm: Annotated[OneLine, BeforeValidator(_question)] | None = Field(
         None, description="A question. The step pages, and waits for `failover step confirm`."
     )
     site: Literal["target", "each-target", "source"] = Field(
@@ -38,8 +81,8 @@ class StepDocument(Document):
         description="`target`: in one cluster that takes over. `each-target`: in all of them. `source`: in the clusters "
         "that the application leaves. In a failback, the target is the returning cluster.",
     )
-    during: list[Literal["failover", "drain", "failback"]] = Field(
-        ["failover", "drain", "failback"], min_length=1, description="The kinds of move that run the step."
+    during: MoveKinds = Field(
+        ["failover", "drain", "failback"], description="The kinds of move that run the step."
     )
     timeout: Duration | None = Field(
         None,
@@ -70,16 +113,16 @@ class StepDocument(Document):
         description="With `at: promote`: run without a person, although the old primary is silent and may still take writes.",
     )
 
+    @property
+    def template(self) -> JobTemplate | None:
+        namespace, _, name = (self.job or "").partition("/")
+        return JobTemplate(namespace=namespace, name=name) if self.job else None
+
     @model_validator(mode="after")
     def _fits_together(self) -> "StepDocument":
         is_job, promotes = self.job is not None, self.at == "promote" and self.site != "source"
         mistakes = (
             (is_job == (self.confirm is not None), "give exactly one of `job` and `confirm`"),
-            (self.confirm is not None and not self.confirm.strip(), "`confirm` needs a question"),
-            (
-                self.job is not None and not TEMPLATE_PATTERN.fullmatch(self.job),
-                "`job` is the namespace and name of a CronJob, such as `shop/promote-search`",
-            ),
             (self.timeout is not None and self.timeout < 1, "`timeout` must be at least 1s"),
             (self.if_lost == "later" and self.site != "source", "`ifLost: later` needs `in: source`"),
             (self.always and self.at != "after", "`always` marks a cleanup, which needs `at: after`"),
@@ -104,12 +147,15 @@ class StepDocument(Document):
         return self
 
 
+def cron_job_of(template: JobTemplate) -> ObjectRef:
+    return ObjectRef(group="batch", kind="CronJob", namespace=template.namespace, name=template.name)
+
+
 def compile_step(step: StepDocument) -> StepDefinition:
-    namespace, _, name = (step.job or "").partition("/")
     return StepDefinition(
         name=step.name,
         at=StepPlace(step.at),
-        job=JobTemplate(namespace=namespace, name=name) if step.job else None,
+        job=step.template,
         question=step.confirm or "",
         site=StepSite(step.site),
         during=tuple(kind for kind in MoveKind if kind in step.during),

@@ -34,6 +34,7 @@ GrantedField = Literal[
     "placement",
     "probe",
     "rto",
+    "steps",
     "survives",
     "tier",
     "traffic",

@@ -16,6 +16,7 @@ OF_THE_PLATFORM: Data = {
     "load": {"utilisation": 2, "collapses": True},
     "placement": [{"cluster": "north-1"}], "workloads": [{"namespace": "alpha", "name": "web"}],
     "dns": [{"name": "alpha.example.test", "zone": "example", "ttl": "5s"}], "databases": [], "probe": {"kind": "http"},
+    "steps": [{"name": "ask", "at": "before", "confirm": "Is the old site stopped?"}],
     "check": False, "maxChecksPerSecond": 5, "tier": 1, "survives": "region", "rto": "5m",
     "windows": [{"name": "day", "cron": "0 8 * * *", "duration": "8h", "weights": {"north-1": 3}}],
     "team": {"namespaces": ["alpha", "beta"]}, "metrics": {"failedRequests": "sum(rate(failed[1m]))", "allRequests": "sum(rate(all[1m]))"},

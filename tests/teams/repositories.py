@@ -68,6 +68,12 @@ def deployment(spec: Data | None = None, name: str = "web", **metadata: Any) -> 
     return an_object("Deployment", "apps/v1", name, metadata=metadata, spec=body)
 
 
+def cron_job(name: str, spec: Data | None = None, *, suspend: bool = True, **metadata: Any) -> Data:
+    job = {"spec": {"template": {"spec": {"restartPolicy": "Never", **(spec or pod())}}}}
+    body = {"schedule": "0 0 1 1 *", "suspend": suspend, "jobTemplate": job}
+    return an_object("CronJob", "batch/v1", name, metadata=metadata, spec=body)
+
+
 def ingress(*hosts: str, **spec: Any) -> Data:
     return an_object(
         "Ingress", "networking.k8s.io/v1", spec={"rules": [{"host": host} for host in hosts], **spec}

@@ -28,6 +28,7 @@ from failover.policy.lint.metrics import check_metrics
 from failover.policy.lint.notifiers import check_notifiers
 from failover.policy.lint.probes import check_rate_caps, check_secret_names
 from failover.policy.lint.schedules import check_schedule
+from failover.policy.lint.steps import check_steps
 from failover.policy.lint.teams import check_teams
 from failover.policy.lint.users import check_users
 from failover.policy.lint.zones import check_zones
@@ -89,6 +90,7 @@ def check_all(
     for item in documents_of(parsed, ScheduleDocument):
         yield from check_schedule(item, known)
     yield from check_databases(parsed, broken, known)
+    yield from check_steps(parsed, known)
     yield from check_drills(parsed, broken, known)
     yield from check_notifiers(parsed, broken)
     yield from check_users(parsed, broken)

@@ -9,9 +9,10 @@ from collections.abc import Iterator, Sequence
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
 from failover.policy.fields import quote_value
+from failover.policy.lint.steps import CONTROLLER_NAMESPACE
 from failover.policy.manifests.kinds import KINDS
 
-_SYSTEM_NAMESPACES = ("failover", "kube-system")
+_SYSTEM_NAMESPACES = (CONTROLLER_NAMESPACE, "kube-system")
 
 
 def check_teams(applications: Sequence[Parsed]) -> Iterator[Problem]:
@@ -38,5 +39,6 @@ def _namespaces(item: Parsed) -> set[str | None]:
     return {
         spec.namespace,
         *(workload.namespace for workload in spec.workloads),
+        *(step.template.namespace for step in spec.steps if step.template),
         *(spec.team.namespaces if spec.team else ()),
     }

@@ -49,6 +49,7 @@ from failover.policy.manifests.webhooks import find_webhooks
 from failover.policy.manifests.workloads import template_holder, with_roles
 from failover.policy.marked import Path_
 from failover.policy.placing import needs_several_clusters, resolve_placement
+from failover.policy.step_document import cron_job_of
 
 
 @dataclass(slots=True)
@@ -113,6 +114,7 @@ def _build_manifests(
         made.written,
         clusters=len(made.clusters),
         awaits_suspension=item.document.spec.resume_cron_jobs == "when-suspended",
+        step_templates={cron_job_of(step.template) for step in item.document.spec.steps if step.template},
     )
     made.note(problems)
     if index is None:

@@ -6,7 +6,7 @@ clusters, so that the consumers run only in clusters that serve traffic.
 """
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -26,10 +26,11 @@ def single_cluster_cron_jobs(
     *,
     clusters: int,
     awaits_suspension: bool,
+    step_templates: Collection[ObjectRef],
 ) -> tuple[set[ObjectRef], list[Problem]]:
     """Returns the CronJobs to run in only one cluster, and warnings. `clusters` is the number of clusters with the manifests.
 
-    A CronJob that its manifest or an override suspends is left as written.
+    A CronJob that its manifest or an override suspends is left as written. `step_templates` should all be such.
     """
     found, warnings = set(), []
     for item in (one for one in manifests if one.ref.is_cron_job):
@@ -54,6 +55,12 @@ def single_cluster_cron_jobs(
                 "runs in every cluster of the placement at each scheduled time. In the Application, set "
                 "`jobs: once` to run in one cluster only, or `jobs: each` to confirm all clusters. For this "
                 f"CronJob alone, write `jobs: {{{item.ref.name}: once}}`"
+            )
+        if item.ref in step_templates and suspended != {True}:
+            also = "moves and resumes it under `jobs: once`" if item.ref in found else "leaves it running"
+            sentence = (
+                f"is the template of a step, but is not suspended in every cluster. failover {also}, so its Job also "
+                "starts on its schedule, outside any move: set `spec.suspend: true`"
             )
         if sentence:
             warnings.append(written[item.ref].written.problem(("kind",), sentence, warning=True))

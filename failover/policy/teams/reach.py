@@ -1,4 +1,4 @@
-"""Finds the workloads, DNS names and addresses that a team's push would reach, although the platform did not give them to it.
+"""Finds the workloads, CronJobs, DNS names and addresses that a team's push would reach, although the platform did not give them to it.
 
 Invariant: what one team may reach follows from the platform's documents. Another team's push can only take a free workload or
 host name first; it never frees one, for example by ignoring it.
@@ -32,6 +32,7 @@ from failover.policy.documents import (
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.marked import Path_, dotted
 from failover.policy.placing import ref_of, refs_of, resolve_placement
+from failover.policy.step_document import compile_step, cron_job_of
 from failover.policy.teams.hosts import HostClaim, host_problem, host_taken, manifest_hosts, platform_hosts
 from failover.policy.teams.overlay import Team
 
@@ -102,8 +103,9 @@ class Reach:
         self._parsed, self._manifests, self._teams = parsed, manifests, teams
 
     def breaches(self, team: Team) -> Iterator[Breach]:
-        """Yields what the team's `workloads` and `dns` may not say, by path in `spec`."""
+        """Yields what the team's `workloads`, `steps` and `dns` may not say, by path in `spec`."""
         yield from self._workload_breaches(team)
+        yield from self._step_breaches(team)
         for number, dns in enumerate(team.merged.document.spec.dns if "dns" in team.own_fields else ()):
             for path, sentence in self._dns_breaches(team, dns, self.hosts):
                 yield ("dns", number, *path), sentence
@@ -126,6 +128,31 @@ class Reach:
                 _alias_problem(team, ref) or self._naming_problem(team, ref) for ref in refs_of(entry)
             ]
             yield from ((("workloads", number), sentence) for sentence in sentences if sentence)
+
+    def _step_breaches(self, team: Team) -> Iterator[Breach]:
+        """A team's step runs only a CronJob that the team deploys itself, or else repeats a step of the platform exactly.
+
+        Any other CronJob, even in the team's namespace, may have pods that `team.allow` forbids, or may be meant to run only
+        with the platform's `discardsData`. The team's own it could already start at any time and in any mode, by a schedule.
+        """
+        deployed = team.assembled.written if team.assembled else {}
+        for number, step in enumerate(team.merged.document.spec.steps if "steps" in team.own_fields else ()):
+            if step.template is None or compile_step(step) in map(
+                compile_step, team.platform.document.spec.steps
+            ):
+                continue
+            ref = cron_job_of(step.template)
+            if ref.namespace not in team.boundary.namespaces:
+                sentence = namespace_not_allowed(ref.namespace)
+            elif ref in deployed:
+                sentence = self.object_problem(team, ref)
+            else:
+                sentence = self.object_problem(team, ref) or (
+                    f"{ref} is not in the team's manifests, and a team's step may run only the team's own CronJobs: "
+                    "add it, or ask the platform administrator to write this step, and repeat it exactly"
+                )
+            if sentence:
+                yield ("steps", number, "job"), sentence
 
     def problem(self, team: Team, target: SpelledObject, *, scales: bool) -> str:
         """Why the team may not use an object, or "". `scales`: it would set the object's replicas."""
@@ -164,6 +191,10 @@ class Reach:
             kept["workloads"] = self._kept_workloads(team, left_out)
         if "dns" in team.own_fields:
             kept["dns"] = self._kept_names(team, left_out)
+        if step_breaches := list(self._step_breaches(team)):
+            # Steps depend on each other, so none of the team's stays.
+            kept["steps"] = team.platform.document.spec.steps
+            left_out += step_breaches
         excess = set()
         manifests = _pushed_manifests(team)
         for ref in filter(None, (item.ref.workload for item in manifests.objects) if manifests else ()):
@@ -325,6 +356,9 @@ class Reach:
                     for target in targets
                 ]
             claims += _object_claims(owner, self._manifests.get(owner))
+            # A team that deployed this CronJob would decide what another application's step does.
+            templates = (cron_job_of(step.template) for step in spec.steps if step.template)
+            claims += [_ObjectClaim(owner=owner, target=SpelledObject.of_object(ref)) for ref in templates]
             # A team uses its namespaces already before its first push.
             for namespace in filter(None, (spec.namespace, *(spec.team.namespaces if spec.team else ()))):
                 claims.append(
