@@ -42,8 +42,16 @@ from failover.kube.workloads.cron_jobs import CronJobs
 from failover.kube.workloads.objects import object_path, path_of_autoscaler, selector_text, workload_state
 from failover.kube.workloads.scale_bodies import conditional_scale_patch, scaled_event, state_after_scale
 from failover.kube.workloads.scaled_objects import Item, Notes, activation_notes, notes_before_scaling
+from failover.kube.workloads.step_jobs import StepJobs
 from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
-from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.changes import (
+    CronJobChange,
+    ObjectChange,
+    RaiseFence,
+    RestartChange,
+    ScaleChange,
+    StepJobChange,
+)
 from failover.model.cron_jobs import CronJobState
 from failover.model.errors import (
     Conflict,
@@ -75,6 +83,7 @@ from failover.model.ports import Clock
 from failover.model.reasons import if_rebuilt
 from failover.model.rechecks import WatchSign
 from failover.model.steps import ScaleField
+from failover.model.team_steps import JobTemplate, StepJobState, TemplateState
 from failover.supervision import Report
 
 MERGE = "application/merge-patch+json"
@@ -126,6 +135,7 @@ class KubeCluster:
             self._transport, self._objects.discovery, self._reader.read_metadata, self._send
         )
         self._cron_jobs = CronJobs(self._transport, self._reader.read_metadata, self._send)
+        self._step_jobs = StepJobs(self._transport, clock, self._send)
         self._lister = WorkloadLister(self._reader, self.name)
         self._identified: dict[Epoch, str] = {}
         self._seen: dict[WorkloadRef, WorkloadState] = {}
@@ -220,6 +230,15 @@ class KubeCluster:
 
     async def read_cron_job(self, ref: ObjectRef, *, with_jobs: bool = False) -> CronJobState:
         return await self._cron_jobs.read(ref, with_jobs=with_jobs)
+
+    async def read_step_template(self, template: JobTemplate) -> TemplateState:
+        return await self._step_jobs.read_template(template)
+
+    async def read_step_job(self, namespace: str, name: str) -> StepJobState:
+        return await self._step_jobs.read(namespace, name)
+
+    async def step_obstacle(self, application: ApplicationName, template: JobTemplate) -> str:
+        return await self._step_jobs.obstacle(application, template)
 
     async def compare_objects(
         self,
@@ -365,6 +384,10 @@ class KubeCluster:
     async def set_cron_job(self, permit: Permit, change: CronJobChange) -> CronJobState:
         await self._verify_cluster_uid(permit, change.cluster_uid)
         return await self._cron_jobs.set(permit, change)
+
+    async def create_step_job(self, permit: Permit, change: StepJobChange) -> None:
+        await self._verify_cluster_uid(permit, change.cluster_uid)
+        await self._step_jobs.create(permit, change)
 
     def _record_scale_result(
         self, permit: Permit, change: ScaleChange, answer: dict[str, Any]

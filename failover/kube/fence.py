@@ -23,6 +23,8 @@ EPOCH_ANNOTATION = "failover/epoch"
 DIGEST_ANNOTATION = "failover/digest"
 MARKS = frozenset({APPLICATION_LABEL, EPOCH_ANNOTATION, DIGEST_ANNOTATION})
 """What every applied object carries besides its manifest."""
+STEP_JOB_LABEL = "failover/step-job"
+"""On the Job of an application's own step and on its pods. The value is the Job's name."""
 
 
 def epoch_of(fence: dict[str, Any]) -> int | None:

@@ -8,6 +8,7 @@ from typing import Any
 from failover.kube.apply.concurrency import map_concurrently
 from failover.kube.apply.discovery import KindDiscovery, Resource
 from failover.kube.connection.responses import Forbidden
+from failover.kube.fence import STEP_JOB_LABEL
 from failover.kube.permissions import spare_roles
 from failover.model.deletion import holds_data
 from failover.model.errors import NotFound, TargetError
@@ -179,8 +180,10 @@ def _occupant(kind: Resource, item: RawMetadata) -> ContainedObject:
 
 
 def _is_standard(kind: Resource, item: RawMetadata) -> bool:
-    """Whether Kubernetes or `failover join` has created the object, and it is of no use without its namespace."""
+    """Whether Kubernetes, `failover join` or a step has created the object, and it is of no use without its namespace."""
     key, labels = (kind.group, kind.kind, item["name"]), item.get("labels") or {}
+    if key[:2] in (("batch", "Job"), ("", "Pod")):
+        return STEP_JOB_LABEL in labels
     if key in FAILOVER_RBAC_OBJECTS or (
         kind.kind == "RoleBinding" and spare_roles.namespace_of(item["name"])
     ):

@@ -253,12 +253,12 @@ def _not_ready_cause(
         return WaitCause.FAILING, plain(reason), plain(message), since
     sandbox = conditions.get("PodReadyToStartContainers")
     unmounted = sandbox.status == "False" if sandbox is not None else status.phase == "Pending"
-    if unmounted and (mounts := ", ".join(dict.fromkeys(_required_mounts(pod.spec)))):
+    if unmounted and (mounts := ", ".join(dict.fromkeys(required_mounts(pod.spec)))):
         return WaitCause.STARTING, VOLUMES_PENDING, plain(f"the pod must first mount {mounts}"), since
     return WaitCause.STARTING, "", "", since
 
 
-def _required_mounts(spec: AdmittedSpec) -> Iterator[str]:
+def required_mounts(spec: AdmittedSpec) -> Iterator[str]:
     """The Secrets and ConfigMaps that the pod's volumes need. A pod's status does not say which of them is missing."""
     for volume in _VOLUMES.decode(spec.volumes) or ():
         for source in (volume.projected.sources or ()) if volume.projected else (volume,):

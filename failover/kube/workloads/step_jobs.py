@@ -1,9 +1,202 @@
-"""Creates the Job of an application's own step from its template, a suspended CronJob, and reads its result."""
+"""Creates the Job of an application's own step from its template, a suspended CronJob, and reads its result.
 
-from failover.model.team_steps import JobTemplate
+A template may hold passwords in plain variables, so neither an error nor a result quotes its settings.
+"""
 
-DEADLINE_CAUSE = "it did not finish within its timeout"
+import copy
+import math
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import contextmanager
+from urllib.parse import quote
+
+from failover.kube.apply.field_owners import MANAGER
+from failover.kube.connection.responses import Invalid, MissingPermission, NoSuchPath
+from failover.kube.connection.transport import Transport
+from failover.kube.fence import APPLICATION_LABEL, EPOCH_ANNOTATION, MARKS, STEP_JOB_LABEL
+from failover.kube.workloads.cron_jobs import RawObject
+from failover.kube.workloads.pods import plain
+from failover.kube.workloads.step_results import NO_POD_CAUSE, judge_job
+from failover.model.changes import StepJobChange
+from failover.model.codec import digest
+from failover.model.errors import Conflict, NotFound, Rejected, TargetError, Unavailable
+from failover.model.ids import ApplicationName
+from failover.model.permit import Permit
+from failover.model.ports import Clock
+from failover.model.team_steps import JOB_TIMEOUT_S, JobStage, JobTemplate, StepJobState, TemplateState
+from failover.model.values import replace
+
+KEPT_S = 7 * 24 * 3600
+"""How long Kubernetes keeps a finished Job. It is the only proof of the result, and failover never deletes it."""
+TRIAL_NAME = "failover-check"
+"""The name in the requests that test a template. No step's Job has it, because theirs end in a number."""
+IGNORED_BY_ARGO_CD = {
+    "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+    "argocd.argoproj.io/sync-options": "Prune=false",
+}
+"""Without these annotations, Argo CD prunes a Job that has no owner and inherits its tracking label from the template."""
+_MALFORMED = (KeyError, TypeError, ValueError, AttributeError)
+
+
+class StepJobs:
+    """The steps of one cluster. Changes go through `send`, which checks the permit."""
+
+    def __init__(self, transport: Transport, clock: Clock, send: Callable[..., Awaitable[RawObject]]) -> None:
+        self._transport, self._clock, self._send = transport, clock, send
+        self._target = transport.target
+
+    async def read_template(self, template: JobTemplate) -> TemplateState:
+        """See `Cluster.read_step_template`."""
+        cron_job = await self._find(_template_path(template))
+        if cron_job is None:
+            return TemplateState(exists=False)
+        with self._parsing(f"CronJob {template}"):
+            spec = cron_job["spec"]
+            return TemplateState(
+                exists=True, suspended=bool(spec.get("suspend")), digest=digest(spec["jobTemplate"])
+            )
+
+    async def create(self, permit: Permit, change: StepJobChange) -> None:
+        """See `Cluster.create_step_job`."""
+        cron_job = await self._find(_template_path(change.template))
+        with self._parsing(f"CronJob {change.template}"):
+            if cron_job is None or digest(cron_job["spec"]["jobTemplate"]) != change.digest:
+                sentence = f"{self._target}: CronJob {change.template} has changed, so no Job was created"
+                raise Conflict(sentence, target=self._target)
+            job = job_from(cron_job, change.application, change.name, change.timeout_s, change.environment)
+        job["metadata"]["annotations"][EPOCH_ANNOTATION] = str(int(permit.epoch))
+        with self._without_values():
+            await self._send(
+                permit, "POST", f"{_jobs_path(change.template.namespace)}?fieldManager={MANAGER}", job
+            )
+
+    async def read(self, namespace: str, name: str) -> StepJobState:
+        """See `Cluster.read_step_job`."""
+        job = await self._find(f"{_jobs_path(namespace)}/{name}")
+        if job is None:
+            return StepJobState(stage=JobStage.ABSENT)
+        pods = await self._list_if_possible(_pods_path(namespace, name))
+        with self._parsing(f"Job {namespace}/{name}"):
+            state = judge_job(job, pods, self._clock.now().wall)
+            if state.cause == NO_POD_CAUSE and (refusal := await self._pod_refusal(namespace, job)):
+                return replace(state, cause=f"its pod is refused: {refusal}")
+            return state
+
+    async def obstacle(self, application: ApplicationName, template: JobTemplate) -> str:
+        """See `Cluster.step_obstacle`. It sends each request that a step needs, the creation as a dry run."""
+        jobs = _jobs_path(template.namespace)
+        try:
+            cron_job = await self._find(_template_path(template))
+            if cron_job is None:
+                return missing_template(template)
+            await self._find(f"{jobs}/{TRIAL_NAME}")
+            await self._transport.get(_pods_path(template.namespace, TRIAL_NAME))
+            with self._parsing(f"CronJob {template}"):
+                job = job_from(cron_job, application, TRIAL_NAME, JOB_TIMEOUT_S, ())
+            # The fence lets a dry run without an epoch pass, so a standby controller can ask too.
+            with self._without_values():
+                await self._transport.send("POST", f"{jobs}?dryRun=All&fieldManager={MANAGER}", job)
+        except MissingPermission as error:
+            return missing_permission(error.right)
+        except Rejected as error:
+            return f"a Job from CronJob {template} is refused: {str(error).removeprefix(f'{self._target}: ')}"
+        return ""
+
+    async def _pod_refusal(self, namespace: str, job: RawObject) -> str:
+        """Why a quota, Pod Security or a webhook refuses the Job's pod, or "". Only the Job's events tell."""
+        selector = quote(f"involvedObject.uid={job['metadata']['uid']},reason=FailedCreate")
+        events = await self._list_if_possible(
+            f"/api/v1/namespaces/{namespace}/events?fieldSelector={selector}"
+        )
+        if not events:
+            return ""
+        newest = max(events, key=lambda event: event.get("lastTimestamp") or "")
+        return plain((newest.get("message") or "").split(" is forbidden: ", 1)[-1])
+
+    async def _find(self, path: str) -> RawObject | None:
+        """The object, or None if the API server says that it does not exist."""
+        try:
+            return await self._transport.get(path)
+        except NoSuchPath:
+            raise
+        except NotFound:
+            return None
+
+    async def _list_if_possible(self, path: str) -> list[RawObject] | None:
+        """The listed objects, or None if they cannot be read."""
+        try:
+            listed = (await self._transport.get(path)).get("items")
+        except TargetError:
+            return None
+        return listed if isinstance(listed, list) else None
+
+    @contextmanager
+    def _parsing(self, what: str) -> Iterator[None]:
+        try:
+            yield
+        except _MALFORMED:
+            sentence = f"{self._target}: {what} cannot be read, because the API server's answer is malformed"
+            raise Unavailable(sentence, target=self._target) from None
+
+    @contextmanager
+    def _without_values(self) -> Iterator[None]:
+        """Reduces a validation error to the names of its fields, because the server's message quotes their values."""
+        try:
+            yield
+        except Invalid as error:
+            fields = ", ".join(dict.fromkeys(field for field, _ in error.causes))
+            raise Rejected(
+                f"{self._target}: the Job is invalid in {plain(fields)}", target=self._target
+            ) from None
+
+
+def job_from(
+    cron_job: RawObject,
+    application: ApplicationName,
+    name: str,
+    timeout_s: float,
+    environment: Sequence[tuple[str, str]],
+) -> RawObject:
+    """The Job of a step, still without an epoch. It has no owner, since a CronJob deletes its Jobs and with them the result."""
+    template = copy.deepcopy(cron_job["spec"]["jobTemplate"])
+    inherited = template.get("metadata") or {}
+    labels = {**(inherited.get("labels") or {}), APPLICATION_LABEL: application, STEP_JOB_LABEL: name}
+    annotations = {
+        key: text for key, text in (inherited.get("annotations") or {}).items() if key not in MARKS
+    }
+
+    spec = template["spec"] | {"suspend": False, "ttlSecondsAfterFinished": KEPT_S}
+    spec["activeDeadlineSeconds"] = math.ceil(timeout_s) or None
+
+    pod = spec["template"]
+    pod_metadata = pod.get("metadata") or {}
+    pod["metadata"] = pod_metadata | {"labels": {**(pod_metadata.get("labels") or {}), STEP_JOB_LABEL: name}}
+    given = dict(environment)
+    for container in (*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"]):
+        kept = [variable for variable in container.get("env") or () if variable["name"] not in given]
+        # Ours come first, because `$(NAME)` in a value expands only variables that stand before it.
+        container["env"] = [*({"name": key, "value": value} for key, value in given.items()), *kept]
+        # The other policy copies the end of the log into the termination message, which reaches the journal.
+        container["terminationMessagePolicy"] = "File"
+
+    metadata = {"name": name, "labels": labels, "annotations": IGNORED_BY_ARGO_CD | annotations}
+    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec}
 
 
 def missing_template(template: JobTemplate) -> str:
     return f"CronJob {template} does not exist"
+
+
+def missing_permission(right: str) -> str:
+    return f"failover lacks permission to {right}"
+
+
+def _template_path(template: JobTemplate) -> str:
+    return f"/apis/batch/v1/namespaces/{template.namespace}/cronjobs/{template.name}"
+
+
+def _jobs_path(namespace: str) -> str:
+    return f"/apis/batch/v1/namespaces/{namespace}/jobs"
+
+
+def _pods_path(namespace: str, job_name: str) -> str:
+    return f"/api/v1/namespaces/{namespace}/pods?labelSelector={quote(f'{STEP_JOB_LABEL}={job_name}')}"

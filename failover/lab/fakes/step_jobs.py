@@ -5,7 +5,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from failover.kube.workloads.step_jobs import DEADLINE_CAUSE, missing_template
+from failover.kube.workloads.step_jobs import missing_permission, missing_template
+from failover.kube.workloads.step_results import DEADLINE_CAUSE
 from failover.model.changes import StepJobChange
 from failover.model.errors import Conflict
 from failover.model.ports import Clock
@@ -77,7 +78,7 @@ class InMemoryStepJobs:
 
     def obstacle(self, template: JobTemplate) -> str:
         if self.forbidden:
-            return f"failover may not create jobs in namespace {template.namespace}"
+            return missing_permission(f"create jobs.batch in namespace {template.namespace}")
         return "" if template in self._templates else missing_template(template)
 
     def create(self, change: StepJobChange) -> None:

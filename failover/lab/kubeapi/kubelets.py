@@ -1,5 +1,5 @@
 """Simulates the controllers, scheduler and kubelets of a lab cluster: creates pods for replicas, binds them to nodes with free
-capacity, and marks them ready after a delay.
+capacity, and marks them ready after a delay. It also runs Jobs, by the rules in `jobs.py`.
 """
 
 import asyncio
@@ -7,14 +7,16 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from failover.kube.workloads.argo_rollouts import workload_ref_of
+from failover.lab.kubeapi.jobs import exit_code_of, has_ended, is_finished, job_status
 from failover.lab.kubeapi.kinds import KINDS, Kind
 from failover.lab.kubeapi.objects import Object, ObjectStore, timestamp
-from failover.lab.kubeapi.pod_status import new_pod, quota_failure, running, starting, unschedulable
+from failover.lab.kubeapi.pod_status import ended, new_pod, quota_failure, running, starting, unschedulable
 from failover.lab.kubeapi.rollouts import next_step, rollout_status, status_counts
 from failover.lab.kubeapi.server_side_apply import note_scale
 
 DAEMONS = KINDS["apps", "daemonsets"]
-WORKLOADS = (*(kind for kind in KINDS.values() if kind.scale), DAEMONS)
+JOBS = KINDS["batch", "jobs"]
+WORKLOADS = (*(kind for kind in KINDS.values() if kind.scale), DAEMONS, JOBS)
 DEPLOYMENTS = KINDS["apps", "deployments"]
 PODS = KINDS["", "pods"]
 NODES = KINDS["", "nodes"]
@@ -71,7 +73,7 @@ class Kubelets:
     stop_s: float = 0.3
     _due: dict[tuple[str, str], float] = field(default_factory=dict)
     _unplaced: dict[tuple[str, str, str], float] = field(default_factory=dict)
-    """Workloads with replicas that have no pod or no node, and when to try them again."""
+    """Workloads with replicas that have no pod or no node, unfinished Jobs, and when to try them again."""
     _stopping: dict[tuple[str, str], float] = field(default_factory=dict)
     """Pods that are being stopped, and when they are gone."""
     _free: dict[str, FreeResources] = field(default_factory=dict)
@@ -110,7 +112,7 @@ class Kubelets:
             )
         for pod in self.store.select(PODS, None):
             capacity = self._free.get(pod.get("spec", {}).get("nodeName", ""))
-            if capacity is not None:
+            if capacity is not None and not has_ended(pod):
                 cpu_m, bytes_ = requests_of(pod["spec"])
                 capacity.take(cpu_m, bytes_)
 
@@ -135,7 +137,7 @@ class Kubelets:
 
     def _on_change(self, change: Any) -> None:
         metadata = change.object["metadata"]
-        if change.kind.scale or change.kind is DAEMONS:
+        if change.kind.scale or change.kind in (DAEMONS, JOBS):
             self._kinds[change.kind.plural] = change.kind
             self._dirty.add((change.kind.plural, metadata["namespace"], metadata["name"]))
             if change.kind is DEPLOYMENTS and (rollouts := self._kinds.get("rollouts")):
@@ -180,6 +182,9 @@ class Kubelets:
             for pod in pods:
                 self._stop_pod(pod, now)
             return
+        if kind is JOBS:
+            self._run_job(item, now)
+            return
         wanted = self._desired_pods(kind, item)
         template = item["spec"].get("template", {}).get("spec", {})
         cpu_m, bytes_ = requests_of(template)
@@ -199,6 +204,30 @@ class Kubelets:
         if len(pods) < wanted or not all(pod["spec"].get("nodeName") for pod in pods):
             self._unplaced[plural, namespace, name] = now + RETRY_S
         self._update_status(kind, namespace, name)
+
+    def _run_job(self, job: Object, now: float) -> None:
+        """Take a Job and its pod one step further."""
+        namespace, name = job["metadata"]["namespace"], job["metadata"]["name"]
+        self._unplaced.pop((JOBS.plural, namespace, name), None)
+        if is_finished(job) or job["spec"].get("suspend"):
+            return
+        self._unplaced[JOBS.plural, namespace, name] = now + STEP_S
+        pods = self._pods_of(JOBS, namespace, name)
+        status = job_status(job, pods, len(self._pods_of(JOBS, namespace, name, stopping=True)))
+        is_ending = "conditions" in status
+        pod = next((pod for pod in pods if not has_ended(pod)), None)
+        if pod is None:
+            if not (is_ending or self.quota_full):
+                self._pod_count += 1
+                self._create_pod(JOBS, job, f"{name}-{self._pod_count:06d}")
+        elif is_ending:
+            self._stop_pod(pod, now)
+        elif not pod["spec"].get("nodeName"):
+            self._schedule(pod, *requests_of(pod["spec"]), now, without=set())
+        elif pod["status"]["phase"] == "Running" and (exit_code := exit_code_of(pod)) is not None:
+            self.store.replace(PODS, {**pod, "status": ended(pod, exit_code)})
+            self.recount_free()
+        self.store.replace(JOBS, {**job, "status": status})
 
     def _desired_pods(self, kind: Kind, item: Object) -> int:
         """How many pods the workload should have: a DaemonSet has one on each node."""
@@ -252,7 +281,7 @@ class Kubelets:
             if pod is None:
                 continue
             capacity = self._free.get(pod["spec"].get("nodeName", ""))
-            if capacity is not None:
+            if capacity is not None and not has_ended(pod):
                 capacity.take(*requests_of(pod["spec"]), -1)
             plural, owner = pod["metadata"]["labels"]["lab/owner"].split(".", 1)
             self._owned.get((plural, namespace, owner), {}).pop(name, None)
@@ -283,7 +312,7 @@ class Kubelets:
 
     def _update_status(self, kind: Kind, namespace: str, name: str) -> None:
         item = self.store.peek(kind, namespace, name)
-        if item is None:
+        if item is None or kind is JOBS:
             return
         pods = self._pods_of(kind, namespace, name)
         stopping = len(self._pods_of(kind, namespace, name, stopping=True))

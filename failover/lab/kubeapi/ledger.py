@@ -12,7 +12,7 @@ from failover.lab.kubeapi.kinds import CRD_KIND, KINDS, defined_kinds
 from failover.lab.kubeapi.objects import LogEntry, Object, ObjectStore
 
 NOT_SAVED = frozenset({"pods", "events"})
-WITH_STATUS = frozenset({"Node", "Namespace", "CustomResourceDefinition"})
+WITH_STATUS = frozenset({"Node", "Namespace", "CustomResourceDefinition", "Job"})
 VERSIONS_SKIPPED = 1000
 """Status changes are not saved, so a restored store skips this many versions: it must not hand out a version twice."""
 ObjectKey = tuple[str, str, str, str]

@@ -16,6 +16,8 @@ def new_pod(kind: Kind, owner: Object, name: str) -> Object:
     if kind.kind == "Deployment":
         labels["pod-template-hash"] = version
         made_by = {"kind": "ReplicaSet", "name": f"{metadata['name']}-{version}"}
+    if kind.kind == "Job":
+        made_by["apiVersion"] = kind.api_version
     labels.update(template.get("metadata", {}).get("labels", {}))
     return {
         "metadata": {
@@ -59,6 +61,21 @@ def running(pod: Object) -> Object:
         "phase": "Running",
         "conditions": [*scheduled, _condition("Ready", True)],
         "containerStatuses": _containers(pod, {"running": {"startedAt": timestamp()}}, ready=True),
+    }
+
+
+def ended(pod: Object, exit_code: int) -> Object:
+    """The status of a pod whose containers have just ended with this code."""
+    scheduled = [item for item in pod["status"]["conditions"] if item["type"] == "PodScheduled"]
+    result = {
+        "exitCode": exit_code,
+        "reason": "Error" if exit_code else "Completed",
+        "finishedAt": timestamp(),
+    }
+    return {
+        "phase": "Failed" if exit_code else "Succeeded",
+        "conditions": [*scheduled, _condition("Ready", False)],
+        "containerStatuses": _containers(pod, {"terminated": result}, ready=False),
     }
 
 
