@@ -203,9 +203,13 @@ class InMemoryCluster:
     async def create_step_job(self, permit: Permit, change: StepJobChange) -> None:
         def create() -> None:
             self._check_step_permissions()
-            self._commit(permit, lambda: self._world.step_jobs.create(change))
+            self._commit(permit, lambda: self._create_step_job(permit, change))
 
         await self._write(permit, change.cluster_uid, create)
+
+    def _create_step_job(self, permit: Permit, change: StepJobChange) -> None:
+        del permit  # the simulation reports it
+        self._world.step_jobs.create(change)
 
     async def read_step_job(self, namespace: str, name: str) -> StepJobState:
         await self._reach()

@@ -15,7 +15,14 @@ from failover.lab.fakes.objects import parse_api_path
 from failover.lab.fakes.store import InMemoryStore
 from failover.lab.fakes.workloads import InMemoryWorkload
 from failover.lab.fakes.zone import InMemoryNameServer, InMemoryZone
-from failover.model.changes import CronJobChange, ObjectChange, RaiseFence, RestartChange, ScaleChange
+from failover.model.changes import (
+    CronJobChange,
+    ObjectChange,
+    RaiseFence,
+    RestartChange,
+    ScaleChange,
+    StepJobChange,
+)
 from failover.model.cron_jobs import CronJobState
 from failover.model.errors import LocalFault, OutcomeUnknown, StoreUnavailable, TargetError, Unavailable
 from failover.model.fence_copies import CopyKey
@@ -29,6 +36,7 @@ from failover.model.policy import WorkloadRef
 from failover.model.ports import Lease
 from failover.model.records import RecordSet, ServerAnswer, ZoneChange, ZoneState
 from failover.model.steps import ScaleField
+from failover.model.team_steps import JobTemplate, StepJobState, TemplateState
 
 from . import trace
 from .controller_processes import SimProcess
@@ -155,6 +163,40 @@ class SimClusterPort(InMemoryCluster):
             return await super().set_cron_job(permit, change)
         finally:
             await self._process.wait_while_frozen()
+
+    async def read_step_template(self, template: JobTemplate) -> TemplateState:
+        state = await super().read_step_template(template)
+        await self._process.wait_while_frozen()
+        return state
+
+    async def read_step_job(self, namespace: str, name: str) -> StepJobState:
+        state = await super().read_step_job(namespace, name)
+        await self._read_objects(())
+        return state
+
+    async def create_step_job(self, permit: Permit, change: StepJobChange) -> None:
+        await self._process.wait_while_frozen()
+        try:
+            await super().create_step_job(permit, change)
+        finally:
+            await self._process.wait_while_frozen()
+
+    def _create_step_job(self, permit: Permit, change: StepJobChange) -> None:
+        super()._create_step_job(permit, change)
+        self._sim.log(f"Job {change.name} is created in {self.name}")
+        self._sim.note(
+            trace.Applied(
+                at=self._sim.mono,
+                holder=self._process.holder,
+                target=self.name,
+                kind=change.kind,
+                intent=permit.intent,
+                epoch=int(permit.epoch),
+                after=change,
+                leased_until=self._sim.leased_until(self._process, permit.epoch),
+                durable=self._sim.is_durable(permit.intent),
+            )
+        )
 
     async def raise_fence(self, permit: Permit, change: RaiseFence) -> None:
         await self._process.wait_while_frozen()
