@@ -116,3 +116,5 @@ def test_a_native_sidecar_that_kubernetes_has_stopped_is_not_the_cause() -> None
     failed["spec"]["initContainers"] = [{"name": "proxy", "restartPolicy": "Always"}]
     failed["status"]["initContainerStatuses"] = [{"name": "proxy", "state": ended(143)}]
     assert judge_job(job("Failed"), [failed], NOW).cause == "container main ended with exit code 4"
+    failed["status"] |= {"phase": "Running", "containerStatuses": [{"name": "main", "state": ended(0)}]}
+    assert judge_job(job(), [failed], NOW).cause == ""

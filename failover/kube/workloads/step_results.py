@@ -150,9 +150,11 @@ def _first_message(pods: Sequence[RawObject]) -> str:
 
 def _endings(pod: RawObject) -> Iterator[tuple[RawObject, RawObject]]:
     """Each container that has ended at least once, and how it last did."""
+    workers = (pod.get("status") or {}).get("containerStatuses") or ()
+    is_done = bool(workers) and all(_state(status, "terminated") for status in workers)
     for container, status in _containers(pod):
         # Kubernetes kills a native sidecar once the work is done, so its exit code says nothing then.
-        was_stopped = container.get("restartPolicy") == "Always" and _phase(pod) in ENDED_PHASES
+        was_stopped = container.get("restartPolicy") == "Always" and (is_done or _phase(pod) in ENDED_PHASES)
         ended = _state(status, "terminated") or (status.get("lastState") or {}).get("terminated")
         if ended and not was_stopped:
             yield container, ended
