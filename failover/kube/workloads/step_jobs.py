@@ -15,7 +15,7 @@ from failover.kube.connection.transport import Transport
 from failover.kube.fence import APPLICATION_LABEL, EPOCH_ANNOTATION, MARKS, STEP_JOB_LABEL
 from failover.kube.workloads.cron_jobs import RawObject
 from failover.kube.workloads.pods import plain
-from failover.kube.workloads.step_results import NO_POD_CAUSE, judge_job
+from failover.kube.workloads.step_results import judge_job
 from failover.model.changes import StepJobChange
 from failover.model.codec import digest
 from failover.model.errors import Conflict, NotFound, Rejected, TargetError, Unavailable
@@ -77,7 +77,8 @@ class StepJobs:
         pods = await self._list_if_possible(_pods_path(namespace, name))
         with self._parsing(f"Job {namespace}/{name}"):
             state = judge_job(job, pods, self._clock.now().wall)
-            if state.cause == NO_POD_CAUSE and (refusal := await self._pod_refusal(namespace, job)):
+            lacks_pod = state.stage is JobStage.RUNNING and pods == []
+            if lacks_pod and state.cause and (refusal := await self._pod_refusal(namespace, job)):
                 return replace(state, cause=f"its pod is refused: {refusal}")
             return state
 
@@ -110,7 +111,7 @@ class StepJobs:
         if not events:
             return ""
         newest = max(events, key=lambda event: event.get("lastTimestamp") or "")
-        return plain((newest.get("message") or "").split(" is forbidden: ", 1)[-1])
+        return plain(newest.get("message"))
 
     async def _find(self, path: str) -> RawObject | None:
         """The object, or None if the API server says that it does not exist."""
