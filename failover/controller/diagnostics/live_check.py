@@ -177,7 +177,17 @@ async def _cluster_problems(
         ]
     if any(not item.warning for item in found):
         problems = []  # the check of the permissions has named the cause
-    return [*found, *problems, *warnings]
+    return [*found, *await _missing_step_permissions(policy, cluster), *problems, *warnings]
+
+
+async def _missing_step_permissions(policy: Policy, cluster: "KubeCluster") -> list[PermissionProblem]:
+    from failover.kube.permissions.table import step_permissions
+
+    try:
+        return await cluster.direct.missing(step_permissions(policy, cluster.name))
+    except TargetError as error:
+        sentence = f"the permissions for steps could not be checked: {error}"
+        return [PermissionProblem(target=cluster.name, sentence=sentence)]
 
 
 def _no_target(cluster: str, why: str) -> PermissionProblem:
