@@ -14,13 +14,13 @@ OPTIONS_OF = {
     command: options
     for options, commands in {
         _FLEET: "status, explain, history, report, dashboard, app, database status, drill, policy, audit, "
-        "store backup, store detach, store attach",
+        "step list, store backup, store detach, store attach",
         (
             *_FLEET,
             "--policies",
         ): "survivability, plan, apply, evacuate, drain, failback, rebalance, approve, abort, "
         "resume-run, sync, deploy, delete, prune, diff, get, pause, resume, ack, cordon, uncordon, unjoin, validate, "
-        "database switch, database promote, database rejoin, notify, dns",
+        "database switch, database promote, database rejoin, step, notify, dns",
         (*_FLEET, "--policies", "--kubeconfig"): "init, join, rotate-tokens, install, uninstall",
         ("--state", "--policies"): "run",
         ("--kubeconfig",): "assess",

@@ -83,6 +83,7 @@ store_app = typer.Typer(
     help="Copy the state store, detach it from etcd, or attach it again.", no_args_is_help=True
 )
 database_app = typer.Typer(help="Show databases, and change their primaries.", no_args_is_help=True)
+step_app = typer.Typer(help="Show an application's own steps, and decide those that wait.", no_args_is_help=True)
 drill_app = typer.Typer(help="Run drills, and report on them.", no_args_is_help=True)
 user_app = typer.Typer(help="Add users, and replace their tokens.", no_args_is_help=True)
 policy_app = typer.Typer(
@@ -92,6 +93,7 @@ team_app = typer.Typer(help="Deploy one application from its team's own reposito
 app.add_typer(lab_app, name="lab", rich_help_panel=PRACTICE_PANEL)
 app.add_typer(team_app, name="app", rich_help_panel=DEPLOY_PANEL)
 app.add_typer(database_app, name="database", rich_help_panel=MOVE_PANEL)
+app.add_typer(step_app, name="step", rich_help_panel=MOVE_PANEL)
 app.add_typer(drill_app, name="drill", rich_help_panel=PRACTICE_PANEL)
 app.add_typer(user_app, name="user", rich_help_panel=SETUP_PANEL)
 app.add_typer(policy_app, name="policy", rich_help_panel=SETUP_PANEL)

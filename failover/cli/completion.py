@@ -120,6 +120,7 @@ _BUILT_IN = {"RUNBOOK": _runbooks, "RULE": _rules}
 _FROM_STATUS: dict[str, Any] = {
     "DOMAIN": lambda status: sorted({name for cluster in status["clusters"] for name in domains_of(cluster)}),
     "APPLICATION": lambda status: _names(status["applications"]),
+    "STEP": lambda status: _names(step for step in status.get("steps", ()) if step["commands"]),
     "CLUSTER": lambda status: _names(status["clusters"]),
     "DATABASE": lambda status: _names(status.get("databases")),
     "ZONE": lambda status: _names(status["zones"]),

@@ -32,6 +32,9 @@ from failover.controller.state.caller import Caller
 from failover.controller.status.document import STATUS_KEY
 from failover.controller.status.run_rows import run_row
 from failover.execution.guards.admission import is_automatic
+from failover.execution.runs.run_splits import waiting_parts
+from failover.execution.runs.step_gate import prerequisite_state, steps_awaiting_person
+from failover.execution.runs.team_step_gate import OVER
 from failover.model import api
 from failover.model.codec import canonical_json, to_plain
 from failover.model.errors import (
@@ -51,7 +54,7 @@ from failover.model.ids import (
     RunId,
     VantageName,
 )
-from failover.model.journal import RunState
+from failover.model.journal import Run, RunState, StepState
 from failover.model.plan import RunKind
 from failover.model.policy import ClusterAccess, ClusterEntry, Fleet, Policy, VantageEntry
 from failover.model.ports import Store
@@ -64,7 +67,7 @@ from failover.supervision import cancel_and_wait, start_task
 STATUS_EVERY_S = 1.0
 WRITES_MAX = 3
 """How many times a command tries to write the last status of its run, if something else was written meanwhile."""
-RUN_VERBS = frozenset({"start", "apply", "approve", "resume-run", "abort"})
+RUN_VERBS = frozenset({"start", "apply", "approve", "resume-run", "abort", "step"})
 OPERATOR_VERBS = frozenset({"pause", "resume", "ack", "cordon", "uncordon"})
 POLICY_VERBS = frozenset(
     {
@@ -276,7 +279,7 @@ class StandaloneCommand:
         return run is not None and is_automatic(run.actor)
 
     async def _finish(self, controller: Controller, run_id: RunId) -> str:
-        """Carry the run on until it ends or halts."""
+        """Carry the run on until it ends, halts, or only waits for a person, whose command needs the lease."""
         context = controller.context
         with open_reader(self._place.state) as reader:
             follower = RunFollower(
@@ -298,6 +301,11 @@ class StandaloneCommand:
                                 "  (automation started this run, so it needs a running controller; only "
                                 "runs that you start work without a controller)"
                             )
+                    if follower.rest and run.state.final:
+                        await self._finish(controller, RunId(follower.rest))
+                    return run.state.value
+                if _only_waits_for_person(run):
+                    print_message(f"run {run_id} stays open, and goes on with your decision")
                     return run.state.value
                 if not context.leadership.acting(context.now()):
                     raise Stop(
@@ -311,6 +319,17 @@ class StandaloneCommand:
                         await context.journal_changed.wait()
                 except TimeoutError:
                     continue
+
+
+def _only_waits_for_person(run: Run) -> bool:
+    """Whether the run's cleanups and other applications have got as far as they can."""
+    waiting = steps_awaiting_person(run)
+    if not waiting or waiting_parts(run):
+        return False
+    return all(
+        step in waiting or run.steps[step.id].state in OVER or prerequisite_state(run, step) is StepState.PENDING
+        for step in run.plan.steps
+    )
 
 
 async def _settle_holds(controller: Controller) -> None:
@@ -375,6 +394,8 @@ async def _write_into_status(store: Store, seen: Status, epoch: Epoch) -> None:
         "runs": seen["runs"],
         "looked_at": seen["at"],
     }
+    if "steps" in seen:
+        document["steps"] = seen["steps"]
     await store.cas(STATUS_KEY, found[0], canonical_json(document), epoch=epoch)
 
 

@@ -6,7 +6,7 @@ from failover.status.condition import Condition, Severity
 
 INCIDENT = "incident"
 """The code of the page about a lost or flapping region. For a lost provider, its `regions` go on with the other ones."""
-DECISION_CODES = frozenset({"approval", "run-halted"})
+DECISION_CODES = frozenset({"approval", "run-halted", "step-asks", "step-failed"})
 """A run waits for a person. These page at once, and need no wait before they are resolved."""
 EVENT_CODES = frozenset({"drill-began", "drill-ended"})
 """Notifications of events. Their alert stays open while the status lists the drill, so that no leader sends them again."""

@@ -204,7 +204,8 @@ def advice_for(status: Status, facts: CauseFacts) -> CauseAdvice:
         return CauseAdvice(lead.doing, move, lead.runbook)
     if request is not None and request.kind.person is PersonNeeded.SEPARATELY:
         command = request.commands[-1] if request.code == "approval" else _command(request)
-        return CauseAdvice(_describe_decision(status, request), command or _explain(facts), request.runbook)
+        doing = _describe_decision(status, request, is_lead=request is lead)
+        return CauseAdvice(doing, command or _explain(facts), request.runbook)
     if lead.kind.part is CausePart.ZONE:
         return _zone_advice(status, facts)
     if reverted := _reverted(status, facts):
@@ -312,10 +313,12 @@ def _release_advice(status: Status, name: str) -> CauseAdvice:
     return CauseAdvice(f"No failover can help: {doing}.", command, "clients-fail")
 
 
-def _describe_decision(status: Status, request: Condition) -> str:
+def _describe_decision(status: Status, request: Condition, *, is_lead: bool) -> str:
     """What the person must know before typing the command: for a promotion, which writes it may lose."""
     if request.kind.part is CausePart.DATABASE:
         return _first_sentence(request.sentence.removeprefix(f"{request.summary}. ")) + "."
+    if request.runbook == "steps":
+        return request.doing if is_lead else request.sentence
     if request.code == "approval":
         return f"{capitalised(request.summary)}; `{request.commands[0]}` shows its plan."
     halted = next((one["halted"] for one in status["runs"] if one["id"] == request.subject), None)

@@ -28,7 +28,7 @@ from failover.status.times import seconds_of
 
 CAPACITY_RULES = ("capacity-floor", "no-target")
 """The rules that refuse a move because the other clusters cannot take its replicas."""
-PLANNED_WAITS = ("approval", "recommended")
+PLANNED_WAITS = ("approval", "recommended", "step-asks")
 
 
 @value_type
@@ -62,7 +62,7 @@ class IncidentCause:
     blocked_by: str = ""
     """The key of another cause that keeps its clients from moving."""
     planned_wait: bool = False
-    """What blocks the failover is only the application's mode, which leaves the start to a person."""
+    """What blocks the failover is only the application's mode, or a question, which leaves the decision to a person."""
     lacks_replicas: bool = False
     """Replicas cannot start or cannot be placed, and the summary says so."""
 

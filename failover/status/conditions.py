@@ -26,6 +26,7 @@ from failover.status.of_metrics import unknown_metrics_conditions
 from failover.status.of_moves import failback_conditions
 from failover.status.of_releases import other_release_conditions
 from failover.status.of_space import store_space_conditions
+from failover.status.of_steps import step_conditions
 from failover.status.of_suspensions import suspension_conditions
 from failover.status.of_unlisted import unlisted_workload_conditions
 from failover.status.of_zone_refusals import zone_refusal_conditions
@@ -52,6 +53,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *failing_client_conditions(status),
         *suspension_conditions(status),
         *drill_conditions(status),
+        *step_conditions(status, now),
         *of_automation.run_conditions(status, now),
         *of_outages.refusal_conditions(status, found),
         *of_fleet.verdict_conditions(status),
@@ -130,6 +132,9 @@ def _is_all_clear(status: Status) -> bool:
 def _needs_no_page(status: Status, run_id: str, conditions: Collection[Condition]) -> bool:
     """Whether an incomplete automatic run needs no page, because a refusal already pages or the region serves again."""
     run = next(one for one in status["runs"] if one["id"] == run_id)
+    half_made = {step["application"] for step in status.get("steps", ()) if "half_made" in step}
+    if half_made and half_made.issuperset(run["applications"]):  # that pages, and says more
+        return True
     if run["actor"] != "automation" or run["run_kind"] not in ("evacuation", "steering"):
         return False
     if run.get("refused_by"):  # the zone pages, and automation tries again

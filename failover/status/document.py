@@ -7,6 +7,7 @@ are RFC 3339 strings. A status written by an earlier `failover` version lacks th
 from enum import StrEnum
 from typing import Any, NotRequired, TypedDict
 
+from failover.model.step_rows import StepRow
 from failover.status.controller_rows import (
     BackupRow,
     ControllerRow,
@@ -526,6 +527,10 @@ class RunRow(TypedDict):
     applications: list[str]
     plan: str
     silent_servers: list[str]
+    steps: NotRequired[str]
+    """How its applications' own steps went, in few words."""
+    handed_over: NotRequired[bool]
+    """It is incomplete only because applications that wait for a person continue in another run."""
 
 
 class UnknownJobResult(StrEnum):
@@ -610,6 +615,8 @@ class Status(TypedDict):
     zones: list[ZoneRow]
     preparations: NotRequired[list[PreparationRow]]
     runs: list[RunRow]
+    steps: NotRequired[list[StepRow]]
+    """The applications' own steps: those of each one's latest move, and those that are owed."""
     schedules: list[ScheduleRow]
     notifiers: NotRequired[list[NotifierRow]]
     controllers: NotRequired[list[ControllerRow]]

@@ -114,6 +114,11 @@ def failback_wait_reason(
         for one in status.get("differences", ())
         if one["code"] == "writer-runs-twice" and (name := one["application"]) in moved
     ]
+    awaited += [
+        (step["application"], f"step {step['name']} of {step['application']} has run in {step['cluster']}")
+        for step in status.get("steps", ())
+        if step.get("blocks_failback") and step["cluster"] in {cluster["name"] for cluster in clusters}
+    ]
     if awaited:
         others = moved.difference(name for name, _ in awaited)
         before = " (until then, only the unaffected applications can fail back)" if others else ""

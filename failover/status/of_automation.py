@@ -324,6 +324,8 @@ def _awaits_inventory(run: RunRow, now: float) -> bool:
 def _is_incomplete(run: RunRow) -> bool:
     """Whether a run ended partial, or failed under automation. A manual run that changed nothing was reported to its user."""
     failed = run["state"] == "failed" and run["actor"] == "automation"
+    if run.get("handed_over"):
+        return False
     return run["run_kind"] != "preparation" and (failed or "partial" in (run["state"], run.get("outcome")))
 
 

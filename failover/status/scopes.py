@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from failover.model.values import replace, value_type
 from failover.status.condition import Condition
 from failover.status.document import Status
+from failover.status.of_steps import subject_of_step
 from failover.status.of_suspensions import places_by_note
 from failover.status.outages import domains_of
 
@@ -47,6 +48,7 @@ class Scopes:
         self._status = status
         self._region = {one["name"]: one["region"] for one in status["clusters"]}
         self._runs = {run["id"]: run for run in status["runs"]}
+        self._steps = {subject_of_step(step): step for step in status.get("steps", ())}
         self._differences = {
             (one["code"], one["subject"]): one["application"] for one in status.get("differences", ())
         }
@@ -75,7 +77,14 @@ class Scopes:
             subject = subject.partition("/")[2]
         first = subject.partition("/")[0]
         if (run := self._runs.get(subject)) is not None:
-            return replace(self.of_domain(run["domain"]), applications=tuple(run["applications"]))
+            # A run of owed steps has a part such as `steps/shop/east` in place of its application.
+            stepping = (step["application"] for step in self._steps.values() if step["run"] == subject)
+            names = dict.fromkeys(stepping if run["run_kind"] == "owed-steps" else run["applications"])
+            return replace(self.of_domain(run["domain"]), applications=tuple(names))
+        if (step := self._steps.get(subject)) is not None:
+            run = self._runs.get(step["run"])
+            place = self.of_domain(run["domain"] if run else f"cluster/{step['cluster']}")
+            return replace(place, applications=(step["application"],))
         if places := self._suspended.get(condition.key):
             return replace(
                 self.of_domain(f"cluster/{subject}"), applications=tuple(one.application for one in places)

@@ -26,6 +26,7 @@ WRITER_COMMANDS = frozenset({"database switch", "database promote"})
 OBJECT_COMMANDS = frozenset({"deploy", "prune", "delete", "dns adopt"})
 """With `MOVE_COMMANDS`, the commands that start a run."""
 RUN_COMMANDS = frozenset({"approve", "resume-run", "abort"})
+STEP_COMMANDS = frozenset({"step retry", "step skip", "step confirm"})
 FLEET_COMMAND_ROLES = {
     **dict.fromkeys(("resume", "ack", "cordon", "uncordon", "notify test"), Role.RESPONDER),
     **dict.fromkeys(
@@ -34,7 +35,7 @@ FLEET_COMMAND_ROLES = {
 }
 """Fleet-wide commands with their lowest role. A user who is limited to some applications may not run them."""
 ROLES = {
-    **dict.fromkeys(MOVE_COMMANDS | RUN_COMMANDS | WRITER_COMMANDS, Role.RESPONDER),
+    **dict.fromkeys(MOVE_COMMANDS | RUN_COMMANDS | WRITER_COMMANDS | STEP_COMMANDS, Role.RESPONDER),
     "database rejoin": Role.ADMIN,
     **dict.fromkeys(OBJECT_COMMANDS, Role.ADMIN),
     **FLEET_COMMAND_ROLES,
@@ -50,10 +51,11 @@ MOVING_KINDS = (
     "sync",
     "switch",
     "fencing",
+    "owed-steps",
     *ADDRESS_RUN_KINDS,
 )
 """The kinds of run that a responder may approve and resume."""
-GROUPS = ("database", "dns", "notify", "store", "policy")
+GROUPS = ("database", "dns", "notify", "step", "store", "policy")
 
 
 @value_type
@@ -172,6 +174,8 @@ def _applications(status: Status, verb: str, rest: Sequence[str]) -> set[str]:
     """Returns the applications that a command names, directly or through a run, database or failback. Empty if unknown."""
     if verb in RUN_COMMANDS:
         return {name for run in status["runs"] if run["id"] in rest for name in run["applications"]}
+    if verb in STEP_COMMANDS:
+        return {rest[0]}
     if verb.startswith("database"):
         return {
             name

@@ -36,6 +36,9 @@ def _database(severity: Severity, rank: Rank, runbook: str) -> ConditionKind:
     )
 
 
+_STEP = ConditionKind(
+        PAGE, Rank.WAITS, TASK, "steps", counts_as="step", part=CausePart.RESPONSE, person=PersonNeeded.SEPARATELY
+    )
 _DRIFT = ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences", part=CausePart.DRIFT)
 
 TABLE: Mapping[str, ConditionKind] = {
@@ -302,6 +305,13 @@ TABLE: Mapping[str, ConditionKind] = {
         present=False,
         part=CausePart.AFTERMATH,
     ),
+    # Applications' own steps. Each is a decision of its own, within the fault that its move answers.
+    "step-asks": _STEP,
+    "step-failed": _STEP,
+    "step-stuck": _STEP,
+    "move-half-made": _STEP,
+    "cleanup-owed": _STEP,
+    "step-owed": ConditionKind(INFO, Rank.NONE, TASK, "steps"),
     # Verdicts that are neither healthy nor an outage
     "intermittent": ConditionKind(
         PAGE,

@@ -35,7 +35,7 @@ VIEWER = {
     *("zone-status", "zone-verify", "zone-discover", "policy-get", "policy-history", "policy-stakes"),
     *("policy-suggest", "app-history"),
 }
-LIMITED = VIEWER | {"start", "apply", "approve", "abort", "resume-run"}
+LIMITED = VIEWER | {"start", "apply", "approve", "abort", "resume-run", "step"}
 RESPONDER = LIMITED | {"pause", "resume", "ack", "cordon", "uncordon", "notify-test", "notify-test-here"}
 RESPONDER |= {"drill-plan", "drill-run", "drill-stop"}
 MAY = {
@@ -67,6 +67,7 @@ FIELDS: dict[str, dict[str, Any]] = {
     "leave": {"cluster": "north-1"},
     "start": {"kind": "drain", "domain": "region/north", "hash": "of-no-plan"},
     "apply": {"plan": {}, "hash": ""},
+    "step": {"application": "shop", "step": "promote", "decision": "skip", "reason": "a test"},
     "approve": {"run": "none", "hash": ""},
     **{name: {"run": "none"} for name in ("abort", "resume-run")},
     **{name: {"target": "region/west"} for name in ("cordon", "uncordon")},

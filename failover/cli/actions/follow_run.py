@@ -10,6 +10,8 @@ from failover.cli.exit_codes import Stop
 from failover.cli.render import print_message
 from failover.cli.views.journal_text import JournalFormatter
 from failover.cli.views.outcome import OUTCOME_PREFIXES, Row, print_outcome
+from failover.model.reasons import STEP_WAITS
+from failover.model.text import one_line
 
 if TYPE_CHECKING:
     from failover.model.journal import Run
@@ -24,18 +26,31 @@ LEADER_WAIT_S = 5.0
 """Seconds that a standby controller, or a restart, may take to continue a run."""
 REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S = 40.0, 0.3
 """A remote client cannot go on without a controller, so it waits for the next one."""
+KEEPS_WAITING = (
+    "Decide in another terminal; this command keeps waiting. Ctrl-C ends only the waiting, and the run stays open."
+)
 
 
 class RunFollower:
-    """Prints the new journal entries of one run. `waits_for`: returns what the run waits for now."""
+    """Prints the new journal entries of one run.
 
-    def __init__(self, reader: "StoreReader", run: str, *, after: int, waits_for: Callable[[], str]) -> None:
+    `waits_for`: returns what the run waits for now. `while_waiting`: what the command does while a step waits for a person.
+    """
+
+    def __init__(
+        self, reader: "StoreReader", run: str, *, after: int, waits_for: Callable[[], str], while_waiting: str = ""
+    ) -> None:
+        self._while_waiting = while_waiting
         self._reader, self.run, self._seen, self._waits_for = reader, run, after, waits_for
         self._formatter = JournalFormatter(lambda name: reader.entries(run=name))
         self._news_at = self._wrote_at = time.monotonic()
         self._waited = ""
         self.closed = ""
         self.halted = ""
+        self.rest = ""
+        """The run in which this one's waiting applications continue."""
+        self.waiting: list[str] = []
+        """The subjects of the steps that wait for a person."""
 
     @property
     def quiet_s(self) -> float:
@@ -46,7 +61,8 @@ class RunFollower:
         """Write the new entries."""
         from failover.execution.runs.outcome import changes_made
 
-        for row in self._reader.entries(after=self._seen, run=self.run):
+        rows = self._reader.entries(after=self._seen, run=self.run)
+        for row in rows:
             self._seen = row["sequence"]
             self._news_at = time.monotonic()
             event = row["entry"]
@@ -64,7 +80,11 @@ class RunFollower:
                 self.halted = ""
             elif event["kind"] == "run-closed":
                 self.closed = event["state"]
-        if time.monotonic() - self._wrote_at > QUIET_S and not self.closed:
+            elif event["kind"] == "run-narrowed":
+                self.rest = event["rest"]
+        if rows and self._formatter.has_team_steps(self.run):
+            self._announce_waiting_steps()
+        if time.monotonic() - self._wrote_at > QUIET_S and not (self.closed or self.waiting):
             self._wrote_at = time.monotonic()
             waits_for = self._waits_for()
             if waits_for:
@@ -73,6 +93,19 @@ class RunFollower:
                     waits_for,
                 )
                 print_message(f"          {waits_for}")
+
+    def _announce_waiting_steps(self) -> None:
+        from failover.execution.runs.step_rows import step_rows
+        from failover.status.of_steps import request_to_person
+
+        steps = step_rows(_run_named(self._reader, self.run))
+        told, self.waiting = self.waiting, []
+        for step in (step for step in steps if step["needs_person"]):
+            request = request_to_person(steps, step)
+            self.waiting.append(request.subject)
+            if request.subject not in told:
+                lines = [one_line(request.sentence), *(f"  `{command}`" for command in request.commands)]
+                print_message("\n".join(filter(None, (*lines, self._while_waiting))))
 
 
 def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bool = False) -> int:
@@ -85,11 +118,16 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
         (LEADER_WAIT_S, POLL_EVERY_S) if place.remote is None else (REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S)
     )
     with place.reader(patient=True) as reader:
-        follower = RunFollower(reader, run, after=after, waits_for=lambda: _waits_for(reader, run))
+        follower = RunFollower(
+            reader, run, after=after, waits_for=lambda: _waits_for(reader, run), while_waiting=KEEPS_WAITING
+        )
         alive_at = time.monotonic()
         try:
             while True:
                 follower.poll()
+                if follower.closed and follower.rest:
+                    code = end_of_first_part(reader, run, strict=strict)
+                    return follow(place, follower.rest, verb=verb, strict=strict) or code
                 if follower.closed:
                     return end_of_run(reader, run, verb=verb, strict=strict)
                 if follower.halted and follower.quiet_s > HALTED_S:
@@ -176,13 +214,21 @@ def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
     return outcome_row(outcome_of(run.plan, run, strict=strict))
 
 
+def end_of_first_part(reader: "StoreReader", name: str, *, strict: bool) -> int:
+    """Like `end_of_run`, for a run that another one continues. What that run does is not missing."""
+    missing = outcome_of_run(reader, name, strict=strict)["missing"]
+    if all(shortfall["code"] == STEP_WAITS for shortfall in missing):
+        return exit_codes.DONE
+    return end_of_run(reader, name, verb="", strict=strict)
+
+
 def end_of_run(reader: "StoreReader", name: str, *, verb: str, strict: bool) -> int:
     """Say how a run ended. Returns the exit code; an aborted run is a success for `failover abort`."""
     outcome = outcome_of_run(reader, name, strict=strict)
     if verb == "abort" and outcome["state"] == "aborted":
         print_message(f"run {name}: aborted")
         return exit_codes.DONE
-    if outcome["state"] == "halted":  # the follower has said how to go on
+    if outcome["state"] in ("halted", "running"):  # the follower has said how to go on
         return exit_codes.PARTIAL
     code = print_outcome(
         outcome, head=f"run {name}: {OUTCOME_PREFIXES.get(outcome['state'], outcome['state'])}"

@@ -22,6 +22,7 @@ REGISTERED = tuple(
         "forecast",
         "move",
         "databases",
+        "steps",
         "drills",
         "deploy",
         "teams",

@@ -12,7 +12,7 @@ from failover.cli.views.object_names import object_name
 from failover.model.command_words import command_sentence
 from failover.model.drills import DRILLS
 from failover.model.records import PROXIED, label_of
-from failover.model.text import ToldErrors, join_abbreviated, run_kind_text
+from failover.model.text import ToldErrors, exact_duration, join_abbreviated, run_kind_text
 
 Row = dict[str, Any]
 """An entry as the store's reader gives it; `entry` is the event."""
@@ -37,6 +37,8 @@ class JournalFormatter:
         step = self._step(row)
         if kind == "step-failed" or (kind == "effect" and event["result"] not in SUCCESS_RESULTS):
             return self._error(event, step)
+        if kind == "effect" and step.get("kind") == "team-step":
+            return f"{step_text(step)} is running, for at most {exact_duration(step['definition']['timeout_s'])}"
         if kind == "effect" and _is_fence(step):
             return ""
         if kind == "run-closed" and event["state"] in ("partial", "failed"):
@@ -61,8 +63,13 @@ class JournalFormatter:
             said, error = f"{about} failed", event["refusal"]["sentence"]
         else:
             return ""
+        if step.get("kind") == "team-step" and event["kind"] == "step-failed":  # each attempt is news
+            return f"{said}: {error}"
         news = self._errors.news(about, error)
         return "" if news is None else f"{said}{news}{'; trying again' if event.get('not_before') else ''}"
+
+    def has_team_steps(self, run: str) -> bool:
+        return any(step["kind"] == "team-step" for step in self._steps.get(run, {}).values())
 
     def sentence(self, row: Row) -> str:
         """One line for any entry."""
@@ -114,6 +121,8 @@ def step_text(step: Row) -> str:
         return f"{step['cluster']}: wait for {object_name(step['object'])}"
     if kind == "dry-run":
         return f"{step['cluster']}: dry run of the remaining objects of {step['application']}"
+    if kind == "team-step":
+        return f"{step['cluster']}: step {step['definition']['name']} of {step['move']['application']}"
     if kind is not None:
         return f"{step['application']}: {step['reason']}"
     return f"{step['id'].removeprefix('fence/')}: fence" if _is_fence(step) else "a step"
@@ -179,14 +188,28 @@ def _reason_suffix(text: str) -> str:
 
 def _describe_run_opened(row: Row, event: Row, _: Row) -> str:
     plan = event["plan"]
+    if event.get("carried"):
+        return f"run {row['run']} continues the {plan_title(plan)} for {_part_names(plan)}"
     waits = "" if event["approved"] else ", waits for approval"
     done = f"{plan_title(plan)}{overriding(plan['overrides'])}{waits}"
     return f"run {row['run']} opened by {event['actor']}: {done}{_reason_suffix(event['reason'])}"
 
 
+def _part_names(plan: Row) -> str:
+    return join_abbreviated(part["application"] for part in plan["applications"])
+
+
+def _describe_decision(row: Row, event: Row, step: Row) -> str:
+    del row
+    verb = {"retry": "retried", "skip": "skipped", "confirm": "confirmed"}[event["decision"]]
+    return f"{step_text(step)} {verb} by {event['actor']}{_reason_suffix(event['reason'])}"
+
+
 def _describe_intent(row: Row, event: Row, step: Row) -> str:
     del row
     intent = event["intent"]
+    if (change := intent["change"])["kind"] == "step-job":
+        return f"{step_text(step)}: about to create Job {change['template']['namespace']}/{change['name']}"
     return (
         f"about to apply {step_text(step)}{overriding(intent['overrides'])}{_reason_suffix(intent['reason'])}"
     )
@@ -196,6 +219,8 @@ def _describe_effect(row: Row, event: Row, step: Row) -> str:
     about = step_text(step)
     if step.get("kind") == "object" and event["result"] in SUCCESS_RESULTS:
         return _object_done(step, event["after"])
+    if step.get("kind") == "team-step" and event["result"] in SUCCESS_RESULTS:
+        return f"{about}: its Job exists"
     if _is_fence(step):
         about += f" raised to epoch {row['epoch']}"
     if event["result"] in SUCCESS_RESULTS:
@@ -269,6 +294,10 @@ _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
         f"approved by {event['actor']}: {event.get('reason', '')}".rstrip(": ")
     ),
     "run-widened": lambda row, event, step: f"plan extended: {event['reason']}",
+    "run-narrowed": lambda row, event, step: (
+        f"the applications that wait for a person continue in run {event['rest']}"
+    ),
+    "step-decided": _describe_decision,
     "intent": _describe_intent,
     "effect": _describe_effect,
     "step-done": _describe_step_done,

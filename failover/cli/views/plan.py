@@ -14,6 +14,7 @@ from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import plan_title, record_change, step_subject, workload
 from failover.cli.views.loads import planned_load_lines
 from failover.cli.views.objects import object_changes
+from failover.cli.views.steps import write_planned_steps
 from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.reasons import SHELL_PROMPT
 
@@ -124,10 +125,12 @@ def _show_application(part: Row, steps: list[Row], *, wide: bool) -> None:
         ):
             render.paragraph(f"~ {step['reason']}", indent="  ")
     sentences = [*_autoscaler_changes(name, steps), *_record_changes(part, steps), *part["notes"]]
-    if not (objects or rows or sentences):
+    own_steps = [step for step in steps if step["application"] == name and step["kind"] == "team-step"]
+    if not (objects or rows or sentences or own_steps):
         sentences = ["every cluster already has this version" if part.get("release") else "nothing changes"]
     for sentence in sentences:
         render.paragraph(sentence, indent="  ")
+    write_planned_steps(own_steps)
 
 
 def _replica_row(item: Row, why: str, would_change: str = "") -> list[str]:

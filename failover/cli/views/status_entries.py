@@ -17,6 +17,7 @@ from failover.status.document import Status
 from failover.status.failback_readiness import ack_reasons
 from failover.status.kind import CausePart
 from failover.status.of_automation import reason_suffix
+from failover.status.of_steps import waits_of
 from failover.status.outages import UNFINISHED_STATES, move_command
 from failover.status.scopes import Scopes
 from failover.status.suggested_commands import MOVE_COMMANDS, suggest_commands
@@ -227,7 +228,7 @@ def _run_waits(status: Status, conditions: Sequence[Condition]) -> tuple[str, ..
     several = sum(run["state"] in UNFINISHED_STATES for run in status["runs"]) > 1
     return tuple(
         (f"Run {run['id']}: " if several and run["waits_for"] else "")
-        + _stopped(join_abbreviated(run["waits_for"].split("; "), 1))
+        + _stopped(join_abbreviated(waits_of(status, run, clock.now()), 1))
         for run in status["runs"]
         if run["state"] == "running" and run["id"] in subjects and is_current(status)
     )

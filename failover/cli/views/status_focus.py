@@ -93,6 +93,8 @@ def focus_on(status: Status, name: str) -> Focus:
                 )
             )
         ]
+    if "steps" in status:
+        narrowed["steps"] = [step for step in status["steps"] if step["application"] in wanted.applications]
     if "databases" in status:
         narrowed["databases"] = [
             {**row, "applications": users}

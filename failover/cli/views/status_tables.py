@@ -391,9 +391,8 @@ def _note_on_run(run: RunRow) -> str:
     missing = run.get("missing") if run["state"] == "done" else ""
     if run["run_kind"] in ADDRESS_RUN_KINDS and state_of_run(run) == "done" and run["reason"]:
         return run["reason"]
-    return str(
-        (run["halted"] and run["halted"]["sentence"]) or missing or run["sentence"] or run["waits_for"]
-    )
+    note = (run["halted"] and run["halted"]["sentence"]) or missing or run["sentence"] or run["waits_for"]
+    return "; ".join(filter(None, (note, f"steps: {run['steps']}" if "steps" in run else "")))
 
 
 def _vantage_table(status: Status) -> Table:

@@ -32,6 +32,8 @@ def describe_blocked(step: Step, why: str) -> str:
     """Why a step may not go yet, with its application and cluster."""
     if isinstance(step, WaitReadyStep) and (step.rollout or step.soak_s):
         return f"{step.application}: waits for the new version to serve, but {why.replace('; ', ', ')}"
+    if isinstance(step, TeamStep):
+        return f"{step.move.application} waits for step {step.name} in {step.cluster}: {why}"
     place = f" in {step.cluster}" if isinstance(step, ScaleStep | ObjectStep) else ""
     return f"{step.application}{place}: blocked: {why}"
 
@@ -44,8 +46,7 @@ def describe_step(
         serves = ", and the version must serve" if step.targets and not step.soak_s else ""
         yield f"{step.application}: {step.reason}{serves}{_rollout_obstacle(run, step, world) if world else ''}"
     elif isinstance(step, TeamStep):
-        waits = "waits for a person to confirm" if step.question else "waits for"
-        yield f"{step.move.application}: {waits} step {step.name} in {step.cluster}"
+        yield f"{step.move.application} waits for step {step.name} in {step.cluster}"
     elif isinstance(step, WriterMoveStep | CronJobMoveStep):
         yield f"{step.application}: {step.reason}{f' ({progress.note})' if progress.not_before else ''}"
     elif isinstance(step, WaitDatabaseStep | WaitServedStep):

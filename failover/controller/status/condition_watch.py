@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from failover.controller.state.context import Context
 from failover.controller.status.incident_log import IncidentLog
 from failover.controller.status.unserved import has_never_answered
+from failover.execution.runs.step_gate import steps_awaiting_person
 from failover.model.reasons import Refusal
 from failover.model.telemetry import BEGAN, ENDED, FIGURES, TelemetryEvent
 from failover.model.traffic_history import SharePlace, SharePoint
@@ -74,6 +75,7 @@ class ConditionWatch:
             [one.subject for one in judgement.verdicts if has_never_answered(one)],
             [(one.code, one.subject) for one in judgement.alerts if one.page],
             [(run.id, run.state) for run in context.open_runs()],
+            [step for run in context.open_runs() for step in steps_awaiting_person(run)],
             [one.undone_at for one in context.journal.suspensions.values() if one.undone_at],
             (context.doubt, context.journal_trouble, context.disk_full, context.notices.added),
             (context.checks.changes, context.services.due(), sorted(context.observed.zone_errors)),

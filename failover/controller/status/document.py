@@ -27,6 +27,7 @@ from failover.controller.status.published import cached_places, published_cluste
 from failover.controller.status.records import record_row
 from failover.controller.status.run_rows import recent_runs
 from failover.controller.status.service import ServiceRows
+from failover.controller.status.steps import status_step_rows
 from failover.controller.status.suspensions import add_suspensions
 from failover.controller.status.unserved import Unserved, has_just_returned, has_never_answered, is_reached
 from failover.controller.status.waiting import rollout_rows, waiting_rows
@@ -145,6 +146,8 @@ def build_status(
         "notifiers": list(notifiers),
         "outlook": outlook,
     }
+    if steps := status_step_rows(context):
+        status["steps"] = steps
     service.add_to(status, values)
     add_suspensions(context, status)
     observed.zone_health.refusals.drop_ended_needs(status)

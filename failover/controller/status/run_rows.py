@@ -5,12 +5,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 from failover.controller.runs.step_sentences import describe_blocked, describe_step
 from failover.execution.runs.outcome import RunOutcome, outcome_of
-from failover.execution.runs.step_gate import is_stopping, steps_to_do
+from failover.execution.runs.step_gate import is_stopping, prerequisite_state, steps_awaiting_person, steps_to_do
+from failover.execution.runs.step_rows import step_rows
 from failover.model.changes import EffectResult
 from failover.model.codec import to_plain
 from failover.model.ids import RunId, StepId
 from failover.model.journal import Run, RunState, StepState
+from failover.model.reasons import STEP_WAITS
+from failover.model.step_rows import StepRow
 from failover.model.steps import ChangeRecordsStep, is_change
+from failover.model.text import join_abbreviated, short_duration
 from failover.status import document
 
 if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
@@ -21,6 +25,7 @@ BlockedReasons = Mapping[tuple[RunId, StepId], str]
 
 NOTHING_BLOCKED: Final[BlockedReasons] = {}
 RECENT_RUNS = 20
+STEPS_NAMED = 8
 
 
 def recent_runs(runs: Sequence[Run]) -> list[Run]:
@@ -44,7 +49,7 @@ def run_row(
     changing = [step for step in run.plan.steps if is_change(step)]
     done = sum(1 for step in changing if run.steps[step.id].state is StepState.DONE)
     outcome = outcome_of(run.plan, run) if run.state.final else RunOutcome(state=run.state)
-    return {
+    row: document.RunRow = {
         "id": run.id,
         "run_kind": run.plan.run_kind.value,
         "domain": run.plan.subject,
@@ -77,6 +82,22 @@ def run_row(
             }
         ),
     }
+    if run.plan.team_steps:
+        row["steps"] = join_abbreviated(map(_step_in_brief, step_rows(run)), STEPS_NAMED)
+    if outcome.missing and all(shortfall.code == STEP_WAITS for shortfall in outcome.missing):
+        row["handed_over"] = True
+    return row
+
+
+def _step_in_brief(step: StepRow) -> str:
+    """Such as `promote succeeded (12 s, attempt 2, retried by ada: image fixed)`."""
+    facts = (
+        short_duration(step["duration_s"]) if step["duration_s"] is not None else "",
+        f"attempt {step['attempt']}" if step["attempt"] > 1 else "",
+        *step["decisions"][-1:],
+    )
+    known = ", ".join(filter(None, facts))
+    return f"{step['name']} {step['state']}" + (f" ({known})" if known else "")
 
 
 def _refusing_zones(run: Run) -> list[str]:
@@ -105,12 +126,15 @@ def waits_for(run: Run, world: "ObservedFleet | None", held: BlockedReasons) -> 
         return f"waits for approval: `failover plan --run {run.id}`, then `failover approve {run.id}`"
     if run.state is not RunState.RUNNING:
         return ""
-    said: dict[str, int] = {}
+    asking = steps_awaiting_person(run)
+    said = {
+        f"{own.move.application} waits for a person to decide step {own.name} in {own.cluster}": 1 for own in asking
+    }
     for step in steps_to_do(run):
         progress = run.steps[step.id]
-        if progress.state in (StepState.DONE, StepState.FAILED):
+        if progress.state in (StepState.DONE, StepState.FAILED) or step in asking:
             continue
-        if not all(run.steps[needed].state is StepState.DONE for needed in step.needs):
+        if prerequisite_state(run, step) is not StepState.DONE:
             continue
         why = held.get((run.id, step.id))
         doing = describe_step(run, step, progress, world) if why is None else (describe_blocked(step, why),)

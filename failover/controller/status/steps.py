@@ -1,0 +1,66 @@
+"""The status rows of applications' own steps: those of each application's latest move, of open runs, and all that are owed."""
+
+import shlex
+
+from failover.controller.state.context import Context
+from failover.controller.state.owed_steps import owed_obstacle
+from failover.execution.runs.next_command import command_line
+from failover.execution.runs.step_gate import steps_awaiting_person
+from failover.execution.runs.step_rows import decision_command, step_row, step_rows
+from failover.model.codec import to_plain
+from failover.model.ids import ClusterName, StepId
+from failover.model.journal import Run
+from failover.model.step_ledger import MoveRecord, StepLedger, StepRecord
+from failover.model.step_rows import StepRow, StepStage
+from failover.model.team_steps import StepDecision, StepResult
+
+
+def status_step_rows(context: Context) -> list[StepRow]:
+    rows: dict[StepId, StepRow] = {}
+    for _, ledger in sorted(context.history.step_ledgers.items()):
+        for move in ledger.moves:
+            for record in move.steps.values() if move is ledger.latest else move.owed:
+                rows[record.step.id] = _ledger_row(context, ledger, move, record)
+    # No ledger has a rehearsal, or an earlier move that is still open.
+    for run in context.open_runs():
+        for step, row in zip(run.plan.team_steps, step_rows(run), strict=True):
+            rows.setdefault(step.id, row)
+    blocked = {step: why for (_, step), why in context.blocked_reasons().items()} if rows else {}
+    for name, row in rows.items():
+        if row["state"] == StepStage.RUNNING:
+            row["cause"] = blocked.get(name) or context.step_causes.get(name, "")
+        if row["job"] and (row["cause"] or row["state"] == StepStage.UNKNOWN):
+            row["inspect_command"] = _inspect_command(context, row)
+    return list(rows.values())
+
+
+def _ledger_row(context: Context, ledger: StepLedger, move: MoveRecord, record: StepRecord) -> StepRow:
+    run, step = context.runs[record.run], record.step
+    row = step_row(run, step, needs_person=step in steps_awaiting_person(run))
+    skip = decision_command(run, step, StepDecision.SKIP)
+    if record in move.owed:
+        row["blocks_failback"] = move.moved_clients and step.definition.owed_if_lost
+        if not (record.is_in_run and step.is_in_owed_run):
+            row["state"], row["commands"] = StepResult.OWED.value, [skip]
+            row["owed_since"] = to_plain(run.closed_at or run.steps[step.id].since)
+            obstacle = owed_obstacle(context, step)
+            row["cause"] = f"it cannot run while {obstacle}" if obstacle else "automation starts it next"
+    elif move is ledger.latest and move.is_half_made and record is move.promotion and run.closed_at:
+        row["half_made"] = {"since": to_plain(run.closed_at), "command": _repetition(run, row["application"])}
+        row["commands"] = [row["half_made"]["command"], skip]
+    return row
+
+
+def _repetition(run: Run, application: str) -> str:
+    """The command that makes the run's move again, for one application."""
+    return command_line(run.plan.run_kind, str(run.plan.domain), [application], "")
+
+
+def _inspect_command(context: Context, row: StepRow) -> str:
+    """Only a pod that has run has a log, and Kubernetes deletes the pods of a Job that has run out of time."""
+    namespace, _, name = row["job"].partition("/")
+    timed_out = bool(row["timeout_s"]) and (row["duration_s"] or 0.0) >= row["timeout_s"] - 1
+    verb = "logs" if row["state"] == StepStage.FAILED and not timed_out else "describe"
+    entries = (entry for entry in context.policy.fleet.clusters if entry.name == ClusterName(row["cluster"]))
+    kube_context = next((entry.access.context for entry in entries), "") or row["cluster"]
+    return f"kubectl --context {shlex.quote(kube_context)} {verb} job/{name} -n {namespace}"

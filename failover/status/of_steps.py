@@ -1,0 +1,181 @@
+"""Derives the conditions about applications' own steps: questions, failures, pods that do not start, and owed steps."""
+
+from collections.abc import Iterator, Sequence
+
+from failover.model.step_rows import StepRow, StepStage, elapsed_s, running_sentence
+from failover.model.team_steps import StepResult
+from failover.model.text import capitalised
+from failover.status.condition import DEFAULT, Condition, Severity
+from failover.status.document import RunRow, Status
+from failover.status.outages import UNFINISHED_STATES
+from failover.status.times import is_current, seconds_of
+
+STUCK_AFTER_S = 30.0
+"""A healthy pod starts sooner. The page need not wait for the step's timeout, which is 5 minutes by default."""
+LEFT_FOR_S = 30.0
+"""The time in which automation starts an owed cleanup, or the run that takes over a move."""
+CLEANUP_WORDS = {
+    StepResult.SUCCEEDED.value: "has run",
+    StepResult.CONFIRMED.value: "was done by hand",
+    StepStage.RUNNING.value: "is running",
+    StepStage.FAILED.value: "has failed",
+    StepStage.UNKNOWN.value: "has an unknown result",
+}
+
+
+def subject_of_step(step: StepRow) -> str:
+    """Such as `shop/promote/west/2`. Each attempt has its own subject, so that a retry that fails pages again."""
+    return f"{step['application']}/{step['name']}/{step['cluster']}/{step['attempt']}"
+
+
+def step_conditions(status: Status, now: float) -> Iterator[Condition]:
+    steps = status.get("steps", [])
+    open_runs = [run for run in status["runs"] if run["state"] in UNFINISHED_STATES]
+    for step in steps:
+        is_busy = any(step["application"] in run["applications"] for run in open_runs)
+        if step["needs_person"]:
+            yield request_to_person(steps, step)
+        elif step["state"] == StepStage.RUNNING and step["cause"] and is_current(status):
+            if (elapsed_s(step, now) or 0.0) >= STUCK_AFTER_S:
+                yield _stuck(step)
+        elif "owed_since" in step:
+            yield _owed(step, is_overdue=not is_busy and now - seconds_of(step["owed_since"]) >= LEFT_FOR_S)
+        elif "half_made" in step and not is_busy:
+            yield _half_made(step, is_overdue=now - seconds_of(step["half_made"]["since"]) >= LEFT_FOR_S)
+
+
+def request_to_person(steps: Sequence[StepRow], step: StepRow) -> Condition:
+    """The condition for a step that `needs_person`."""
+    return _question(steps, step) if step["state"] == StepStage.ASKING else _failure(steps, step)
+
+
+def waits_of(status: Status, run: RunRow, now: float) -> list[str]:
+    """What the run waits for. Its running steps come first, with the time that they have used."""
+    waits = run["waits_for"].split("; ")
+    running = [
+        running_sentence(step, now)
+        for step in status.get("steps", ())
+        if step["run"] == run["id"] and step["state"] == StepStage.RUNNING
+    ]
+    # The run's own words for a step are the beginning of the longer sentence.
+    return [*running, *(wait for wait in waits if not any(full.startswith(wait) for full in running))]
+
+
+def preceding_message(steps: Sequence[StepRow], question: StepRow) -> str:
+    """What the last Job before the question has said, such as a mirror's lag; "" if it has said nothing."""
+    earlier = steps[: steps.index(question)] if question["question"] else ()
+    for step in reversed(earlier):
+        if step["application"] == question["application"] and step["job"]:
+            said = step["message"] or step["cause"]
+            return f"Step {step['name']} before it says: {said}" if said else ""
+    return ""
+
+
+def _title(step: StepRow) -> str:
+    return f"step {step['name']} of {step['application']} in {step['cluster']}"
+
+
+def _sentences(*parts: str) -> str:
+    return " ".join(part if part.endswith((".", "?", "!", ":")) else f"{part}." for part in parts if part)
+
+
+def _condition(
+    code: str,
+    step: StepRow,
+    summary: str,
+    *details: str,
+    since: str | None,
+    commands: Sequence[str],
+    severity: Severity | None = DEFAULT,
+) -> Condition:
+    return Condition.of(
+        code,
+        subject_of_step(step),
+        summary=summary,
+        sentence=_sentences(capitalised(summary), *details),
+        doing=_sentences(*details),
+        since=since,
+        commands=tuple(filter(None, commands)),
+        severity=severity,
+    )
+
+
+def _question(steps: Sequence[StepRow], step: StepRow) -> Condition:
+    return _condition(
+        "step-asks",
+        step,
+        f"{_title(step)} waits for a person",
+        step["question"],
+        preceding_message(steps, step),
+        since=step["started_at"],
+        commands=step["commands"],
+    )
+
+
+def _failure(steps: Sequence[StepRow], step: StepRow) -> Condition:
+    is_unknown = step["state"] == StepStage.UNKNOWN
+    cleanups = (
+        f"The cleanup {other['name']} in {other['cluster']} {CLEANUP_WORDS.get(other['state'], 'has not run')}"
+        for other in steps
+        if other["cleanup"] and other["run"] == step["run"] and other["application"] == step["application"]
+        if other is not step and not other["question"]
+    )
+    inspect = step.get("inspect_command", "")
+    return _condition(
+        "step-failed",
+        step,
+        f"{_title(step)} {'has an unknown result' if is_unknown else 'has failed'}",
+        capitalised(step["cause"]),
+        f"See `{inspect}`" if inspect else "",
+        *cleanups,
+        "Find out what it has done, then retry, skip or confirm it" if is_unknown else "",
+        since=step["ended_at"],
+        # A blind retry could repeat what has happened, so the person looks first.
+        commands=(inspect if is_unknown else "", *step["commands"]),
+    )
+
+
+def _stuck(step: StepRow) -> Condition:
+    return _condition(
+        "step-stuck",
+        step,
+        f"{_title(step)} is stuck",
+        capitalised(step["cause"]),
+        "It goes on once the cause is gone, and fails at its timeout",
+        since=step["started_at"],
+        commands=(step.get("inspect_command") or f"failover step list {step['application']}",),
+    )
+
+
+def _owed(step: StepRow, *, is_overdue: bool) -> Condition:
+    """A step with `ifLost: later` waits for its cluster by design. Any other owed step is a cleanup that was cut short."""
+    listing = f"failover step list {step['application']}"
+    if is_overdue and not step.get("blocks_failback"):
+        return _condition(
+            "cleanup-owed",
+            step,
+            f"the cleanup {_title(step)} has not run",
+            capitalised(step["cause"]),
+            "Whatever the move has locked or paused stays so. If you clean up by hand, skip the step",
+            since=step["owed_since"],
+            commands=(listing, *step["commands"]),
+        )
+    holds = f"No client returns to {step['cluster']} before it has run" if step.get("blocks_failback") else ""
+    summary = f"{_title(step)} is owed"
+    return _condition(
+        "step-owed", step, summary, capitalised(step["cause"]), holds, since=step["owed_since"], commands=()
+    )
+
+
+def _half_made(step: StepRow, *, is_overdue: bool) -> Condition:
+    application, cluster = step["application"], step["cluster"]
+    return _condition(
+        "move-half-made",
+        step,
+        f"the move of {application} to {cluster} is half made",
+        f"Step {step['name']} may have made {cluster} the primary, but run {step['run']} has ended before the clients moved",
+        "Finish the move, or undo the promotion by hand and then skip the step",
+        since=step["half_made"]["since"],
+        commands=step["commands"],
+        severity=DEFAULT if is_overdue else Severity.WARN,
+    )
