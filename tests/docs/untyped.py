@@ -50,6 +50,15 @@ RUN_ELSEWHERE = {
         "failover join central --witness",
         "failover join east west central --endpoint service/ingress-nginx/ingress-nginx-controller",
     ),
+    "It needs Valkey on real nodes. tests/recipes/test_on_nodes.py types it.": (
+        "kubectl --context east -n cart apply -f objects.yaml",
+        "kubectl --context east -n cart create configmap valkey --from-file valkey.sh",
+        (
+            "kubectl --context east -n cart create secret generic valkey --from-file PASSWORD=password "
+            "--from-literal PEER=WEST_ADDRESS"
+        ),
+        "kubectl --context east -n cart create job first-promotion --from cronjob/valkey-promote",
+    ),
     "It needs an installation. tests/install or tests/e2e types it.": (
         "failover uninstall --with-data",
         "failover install --restore backup",
@@ -110,6 +119,9 @@ RUN_IN_ANOTHER_FORM = {
     "It repeats a part of `make test`.": ('make test PYTEST_ARGS="tests/health"',),
     "It writes into the corpus. tests/cli/test_simulate.py runs it with another file.": (
         "failover simulate --seed N --shrink --save tests/simulation/corpus/N-word.json",
+    ),
+    "It needs a step that waits. tests/recipes/test_on_nodes.py types it as `status` offers it.": (
+        'failover step confirm cart promote --reason "east has no power"',
     ),
     "It takes seconds. The same page has the command with names, and that line is typed.": (
         "failover join CONTEXT --endpoint service/NAMESPACE/NAME",
