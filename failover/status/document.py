@@ -510,7 +510,7 @@ class RunRow(TypedDict):
     refused_by: NotRequired[list[str]]
     """The DNS zones that refused its changes, if no other change has failed."""
     unplaced: NotRequired[list[str]]
-    """The applications for some of whose replicas its plan found no room."""
+    """The applications for some of whose replicas its plan found no capacity."""
     actor: str
     reason: str
     overrides: list[str]

@@ -1,4 +1,4 @@
-"""Says why applications lack replicas: they cannot start, or no cluster has room for them."""
+"""Says why applications lack replicas: they cannot start, or no cluster has capacity for them."""
 
 from collections import Counter
 from collections.abc import Collection
