@@ -83,7 +83,9 @@ store_app = typer.Typer(
     help="Copy the state store, detach it from etcd, or attach it again.", no_args_is_help=True
 )
 database_app = typer.Typer(help="Show databases, and change their primaries.", no_args_is_help=True)
-step_app = typer.Typer(help="Show an application's own steps, and decide those that wait.", no_args_is_help=True)
+step_app = typer.Typer(
+    help="Show an application's own steps, and decide those that wait.", no_args_is_help=True
+)
 drill_app = typer.Typer(help="Run drills, and report on them.", no_args_is_help=True)
 user_app = typer.Typer(help="Add users, and replace their tokens.", no_args_is_help=True)
 policy_app = typer.Typer(

@@ -327,7 +327,9 @@ def _only_waits_for_person(run: Run) -> bool:
     if not waiting or waiting_parts(run):
         return False
     return all(
-        step in waiting or run.steps[step.id].state in OVER or prerequisite_state(run, step) is StepState.PENDING
+        step in waiting
+        or run.steps[step.id].state in OVER
+        or prerequisite_state(run, step) is StepState.PENDING
         for step in run.plan.steps
     )
 

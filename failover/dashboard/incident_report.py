@@ -23,6 +23,7 @@ from failover.model.journal import (
     RunOpened,
     RunResumed,
     RunState,
+    StepDecided,
     StepDone,
 )
 from failover.model.plan import RunKind
@@ -258,6 +259,8 @@ def _journal_events(entries: Sequence[JournalEntry], runs: Sequence[Run]) -> Ite
             case PolicyLoaded() if event.previous:
                 kind, texts = IncidentEventKind.CONTROLLER, [f"policy {event.generation[:8]} is in force"]
             case RunOpened() | RunApproved() | RunResumed() | AbortRequested() if event.actor != AUTOMATION:
+                kind = IncidentEventKind.COMMAND
+            case StepDecided():
                 kind = IncidentEventKind.COMMAND
             case StepDone():
                 kind = IncidentEventKind.CHANGE

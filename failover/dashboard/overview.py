@@ -11,6 +11,7 @@ from math import inf
 
 from failover.dashboard.charts import TrafficChart, fleet_chart, is_eventful, traffic_chart, worst_first
 from failover.dashboard.forecasts import writes_text
+from failover.model.step_rows import StepRow
 from failover.model.text import capitalised, counted
 from failover.model.traffic_history import MARGIN_S, TrafficHistory
 from failover.status import drill_texts as drill_texts
@@ -190,6 +191,12 @@ def notes(status: Status, conditions: Sequence[Condition]) -> list[Condition]:
         if one.shown in (Shown.NOTE, Shown.ALERT) and one.severity is Severity.INFO
         if one.code not in ("loss", "moving", "no-controller")
     ]
+
+
+def current_steps(status: Status, highlighted: str) -> list[StepRow]:
+    """The applications' own steps that are pending, or belong to an open run or to the `highlighted` one."""
+    runs = {highlighted, *(run["id"] for run in status["runs"] if run["state"] in UNFINISHED_STATES)}
+    return [step for step in status.get("steps", ()) if step["run"] in runs or step["commands"]]
 
 
 def highlighted_run(status: Status, now: float) -> RunRow | None:

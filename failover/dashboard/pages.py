@@ -26,6 +26,7 @@ from failover.dashboard.run_view import RunView
 from failover.execution.drills import wording
 from failover.execution.drills.report import DrillReport, ObjectiveResult
 from failover.execution.guards.rules import unexplained_overrides
+from failover.model.step_rows import duration_text, step_details
 from failover.model.text import capitalised, counted, join_abbreviated, one_line, run_kind_text
 from failover.model.traffic_history import RECENT_S, TrafficHistory
 from failover.model.user import User
@@ -106,6 +107,8 @@ def _templates() -> Environment:
         "counted": counted,
         "some": join_abbreviated,
         "answers": answers_of,
+        "step_details": step_details,
+        "step_duration": duration_text,
         "run_kind_text": run_kind_text,
     }
     made.filters["capitalised"] = capitalised

@@ -8,9 +8,12 @@ from failover.model.text import exact_duration, short_duration
 
 
 class StepStage(StrEnum):
-    """The `state` of a step that has no `StepResult` yet."""
+    """The `state` of a step that has not ended with a `StepResult`."""
 
+    QUEUED = "queued"
+    """Its turn has not come."""
     PENDING = "pending"
+    """Its move has gone on without it, and it runs as soon as it can."""
     RUNNING = "running"
     ASKING = "asking"
     FAILED = "failed"
@@ -41,7 +44,7 @@ class StepRow(TypedDict):
     duration_s: float | None
     """None until it has ended."""
     cause: str
-    """Why it has failed, was skipped or is owed. While it runs: why its pod does not get on."""
+    """Why it has failed, was skipped or is pending. While it runs: why its pod does not get on."""
     message: str
     """The termination message of a Job that has succeeded. That of a failed Job is part of `cause`."""
     decisions: list[str]
@@ -52,7 +55,7 @@ class StepRow(TypedDict):
     """The decisions that a person can make now."""
     inspect_command: NotRequired[str]
     """The `kubectl` command that shows what became of its Job. Like the keys below, it is only in the status."""
-    owed_since: NotRequired[str]
+    pending_since: NotRequired[str]
     blocks_failback: NotRequired[bool]
     half_made: NotRequired["HalfMadeMove"]
 
@@ -69,6 +72,12 @@ def elapsed_s(step: StepRow, now: float) -> float | None:
     if step["started_at"] is None or step["state"] not in (StepStage.RUNNING, StepStage.ASKING):
         return step["duration_s"]
     return max(0.0, now - datetime.fromisoformat(step["started_at"]).timestamp())
+
+
+def duration_text(step: StepRow, now: float | None) -> str:
+    """Such as `12 s`; "" for a step that has not begun. Without `now`, only a step that has ended has a duration."""
+    seconds = step["duration_s"] if now is None else elapsed_s(step, now)
+    return "" if seconds is None else short_duration(seconds)
 
 
 def running_sentence(step: StepRow, now: float) -> str:

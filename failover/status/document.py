@@ -616,7 +616,7 @@ class Status(TypedDict):
     preparations: NotRequired[list[PreparationRow]]
     runs: list[RunRow]
     steps: NotRequired[list[StepRow]]
-    """The applications' own steps: those of each one's latest move, and those that are owed."""
+    """The applications' own steps: those of each one's latest move, and those that are pending."""
     schedules: list[ScheduleRow]
     notifiers: NotRequired[list[NotifierRow]]
     controllers: NotRequired[list[ControllerRow]]

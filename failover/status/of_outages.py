@@ -183,7 +183,9 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
     run = outage.run
     if "copy" in status["leader"] and status["leader"]["copy"]["trouble"]:
         return "No traffic or replicas can be moved while the state store is unavailable."
-    if run is not None and any(step["needs_person"] and step["run"] == run["id"] for step in status.get("steps", ())):
+    if run is not None and any(
+        step["needs_person"] and step["run"] == run["id"] for step in status.get("steps", ())
+    ):
         return f"The {run_kind_text(run['run_kind'])} waits for your decision about a step."
     if run is not None and run["state"] in UNFINISHED_STATES:
         return {

@@ -1,4 +1,4 @@
-"""Derives the conditions about applications' own steps: questions, failures, pods that do not start, and owed steps."""
+"""Derives the conditions about applications' own steps: questions, failures, pods that do not start, and pending steps."""
 
 from collections.abc import Iterator, Sequence
 
@@ -13,7 +13,7 @@ from failover.status.times import is_current, seconds_of
 STUCK_AFTER_S = 30.0
 """A healthy pod starts sooner. The page need not wait for the step's timeout, which is 5 minutes by default."""
 LEFT_FOR_S = 30.0
-"""The time in which automation starts an owed cleanup, or the run that takes over a move."""
+"""The time in which automation starts an pending cleanup, or the run that takes over a move."""
 CLEANUP_WORDS = {
     StepResult.SUCCEEDED.value: "has run",
     StepResult.CONFIRMED.value: "was done by hand",
@@ -38,8 +38,10 @@ def step_conditions(status: Status, now: float) -> Iterator[Condition]:
         elif step["state"] == StepStage.RUNNING and step["cause"] and is_current(status):
             if (elapsed_s(step, now) or 0.0) >= STUCK_AFTER_S:
                 yield _stuck(step)
-        elif "owed_since" in step:
-            yield _owed(step, is_overdue=not is_busy and now - seconds_of(step["owed_since"]) >= LEFT_FOR_S)
+        elif "pending_since" in step:
+            yield _pending(
+                step, is_overdue=not is_busy and now - seconds_of(step["pending_since"]) >= LEFT_FOR_S
+            )
         elif "half_made" in step and not is_busy:
             yield _half_made(step, is_overdue=now - seconds_of(step["half_made"]["since"]) >= LEFT_FOR_S)
 
@@ -79,7 +81,7 @@ def _sentences(*parts: str) -> str:
     return " ".join(part if part.endswith((".", "?", "!", ":")) else f"{part}." for part in parts if part)
 
 
-def _condition(
+def _step_condition(
     code: str,
     step: StepRow,
     summary: str,
@@ -101,7 +103,7 @@ def _condition(
 
 
 def _question(steps: Sequence[StepRow], step: StepRow) -> Condition:
-    return _condition(
+    return _step_condition(
         "step-asks",
         step,
         f"{_title(step)} waits for a person",
@@ -121,7 +123,7 @@ def _failure(steps: Sequence[StepRow], step: StepRow) -> Condition:
         if other is not step and not other["question"]
     )
     inspect = step.get("inspect_command", "")
-    return _condition(
+    return _step_condition(
         "step-failed",
         step,
         f"{_title(step)} {'has an unknown result' if is_unknown else 'has failed'}",
@@ -136,7 +138,7 @@ def _failure(steps: Sequence[StepRow], step: StepRow) -> Condition:
 
 
 def _stuck(step: StepRow) -> Condition:
-    return _condition(
+    return _step_condition(
         "step-stuck",
         step,
         f"{_title(step)} is stuck",
@@ -147,29 +149,35 @@ def _stuck(step: StepRow) -> Condition:
     )
 
 
-def _owed(step: StepRow, *, is_overdue: bool) -> Condition:
-    """A step with `ifLost: later` waits for its cluster by design. Any other owed step is a cleanup that was cut short."""
+def _pending(step: StepRow, *, is_overdue: bool) -> Condition:
+    """A step with `ifLost: later` waits for its cluster by design. Any other pending step is a cleanup that was cut short."""
     listing = f"failover step list {step['application']}"
     if is_overdue and not step.get("blocks_failback"):
-        return _condition(
-            "cleanup-owed",
+        return _step_condition(
+            "cleanup-pending",
             step,
             f"the cleanup {_title(step)} has not run",
             capitalised(step["cause"]),
             "Whatever the move has locked or paused stays so. If you clean up by hand, skip the step",
-            since=step["owed_since"],
+            since=step["pending_since"],
             commands=(listing, *step["commands"]),
         )
     holds = f"No client returns to {step['cluster']} before it has run" if step.get("blocks_failback") else ""
-    summary = f"{_title(step)} is owed"
-    return _condition(
-        "step-owed", step, summary, capitalised(step["cause"]), holds, since=step["owed_since"], commands=()
+    summary = f"{_title(step)} is pending"
+    return _step_condition(
+        "step-pending",
+        step,
+        summary,
+        capitalised(step["cause"]),
+        holds,
+        since=step["pending_since"],
+        commands=(),
     )
 
 
 def _half_made(step: StepRow, *, is_overdue: bool) -> Condition:
     application, cluster = step["application"], step["cluster"]
-    return _condition(
+    return _step_condition(
         "move-half-made",
         step,
         f"the move of {application} to {cluster} is half made",

@@ -77,7 +77,7 @@ class Scopes:
             subject = subject.partition("/")[2]
         first = subject.partition("/")[0]
         if (run := self._runs.get(subject)) is not None:
-            # A run of owed steps has a part such as `steps/shop/east` in place of its application.
+            # A run of pending steps has a part such as `steps/shop/east` in place of its application.
             stepping = (step["application"] for step in self._steps.values() if step["run"] == subject)
             names = dict.fromkeys(stepping if run["run_kind"] == "owed-steps" else run["applications"])
             return replace(self.of_domain(run["domain"]), applications=tuple(names))

@@ -37,8 +37,8 @@ def _database(severity: Severity, rank: Rank, runbook: str) -> ConditionKind:
 
 
 _STEP = ConditionKind(
-        PAGE, Rank.WAITS, TASK, "steps", counts_as="step", part=CausePart.RESPONSE, person=PersonNeeded.SEPARATELY
-    )
+    PAGE, Rank.WAITS, TASK, "steps", counts_as="step", part=CausePart.RESPONSE, person=PersonNeeded.SEPARATELY
+)
 _DRIFT = ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences", part=CausePart.DRIFT)
 
 TABLE: Mapping[str, ConditionKind] = {
@@ -310,8 +310,8 @@ TABLE: Mapping[str, ConditionKind] = {
     "step-failed": _STEP,
     "step-stuck": _STEP,
     "move-half-made": _STEP,
-    "cleanup-owed": _STEP,
-    "step-owed": ConditionKind(INFO, Rank.NONE, TASK, "steps"),
+    "cleanup-pending": _STEP,
+    "step-pending": ConditionKind(INFO, Rank.NONE, TASK, "steps"),
     # Verdicts that are neither healthy nor an outage
     "intermittent": ConditionKind(
         PAGE,

@@ -22,6 +22,7 @@ CONSTRUCTORS = (
     "Cause",
     "AccessWarning",
     "_AlertDraft",
+    "_step_condition",
     "DatabaseFinding",
     "DriftItem",
 )

@@ -26,9 +26,7 @@ LEADER_WAIT_S = 5.0
 """Seconds that a standby controller, or a restart, may take to continue a run."""
 REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S = 40.0, 0.3
 """A remote client cannot go on without a controller, so it waits for the next one."""
-KEEPS_WAITING = (
-    "Decide in another terminal; this command keeps waiting. Ctrl-C ends only the waiting, and the run stays open."
-)
+KEEPS_WAITING = "Decide in another terminal; this command keeps waiting. Ctrl-C ends only the waiting, and the run stays open."
 
 
 class RunFollower:
@@ -38,7 +36,13 @@ class RunFollower:
     """
 
     def __init__(
-        self, reader: "StoreReader", run: str, *, after: int, waits_for: Callable[[], str], while_waiting: str = ""
+        self,
+        reader: "StoreReader",
+        run: str,
+        *,
+        after: int,
+        waits_for: Callable[[], str],
+        while_waiting: str = "",
     ) -> None:
         self._while_waiting = while_waiting
         self._reader, self.run, self._seen, self._waits_for = reader, run, after, waits_for

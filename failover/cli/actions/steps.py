@@ -63,7 +63,9 @@ def _ask(place: Place, request: api.DecidingStep, status: Status) -> None:
     if len({step["cluster"] for step in meant}) != 1:
         return
     step = meant[0]
-    render.print_message(f"step {step['name']} of {step['application']} in {step['cluster']}: {step['state']}")
+    render.print_message(
+        f"step {step['name']} of {step['application']} in {step['cluster']}: {step['state']}"
+    )
     for detail in filter(None, (preceding_message(status.get("steps", []), step), *step_details(step))):
         render.print_message(f"  {one_line(detail)}")
     what = f"{request.decision} it"

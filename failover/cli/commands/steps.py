@@ -18,7 +18,7 @@ def step_list(
     state: State = None,
     output: Output = render.Format.TABLE,
 ) -> None:
-    """Show the steps of each application's present or latest move, and those that are owed."""
+    """Show the steps of each application's present or latest move, and those that are pending."""
     from failover.cli.actions.steps import list_steps
 
     list_steps(place_of(state), application, output)
@@ -50,7 +50,7 @@ def _make_decision(decision: str) -> Callable[..., None]:
 
 for _decision, _help in {
     "retry": "Run a step again that has failed, or whose result is unknown. It gets a new Job.",
-    "skip": "Go on without a step that asks, has failed or is owed.",
+    "skip": "Go on without a step that asks, has failed or is pending.",
     "confirm": "Answer a step's question with yes, or say that you have done a failed step's work by hand.",
 }.items():
     step_app.command(_decision, help=_help)(_make_decision(_decision))

@@ -38,7 +38,9 @@ class JournalFormatter:
         if kind == "step-failed" or (kind == "effect" and event["result"] not in SUCCESS_RESULTS):
             return self._error(event, step)
         if kind == "effect" and step.get("kind") == "team-step":
-            return f"{step_text(step)} is running, for at most {exact_duration(step['definition']['timeout_s'])}"
+            return (
+                f"{step_text(step)} is running, for at most {exact_duration(step['definition']['timeout_s'])}"
+            )
         if kind == "effect" and _is_fence(step):
             return ""
         if kind == "run-closed" and event["state"] in ("partial", "failed"):

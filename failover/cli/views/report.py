@@ -7,6 +7,7 @@ from failover.cli import render
 from failover.cli.render import Colour, Coloured
 from failover.cli.views.journal_text import overriding
 from failover.cli.views.status_tables import state_of_run
+from failover.cli.views.steps import write_steps
 from failover.execution.guards.rules import unexplained_overrides
 from failover.execution.runs.phase_names import PHASES, early_dns_note
 from failover.model.text import run_kind_text
@@ -42,6 +43,9 @@ def write_report(
     render.table(["PHASE", "SECONDS", "FROM ... TO"], rows)
     if made.get("suspensions"):
         render.paragraph(early_dns_note(made["suspended_before_s"]))
+    if made.get("steps"):
+        render.line()
+        write_steps(made["steps"], with_commands=False)
     render.line()
     replicas, records = made["replicas"], made["records"]
     gone = "to move" if made["run_kind"] in ("drain", "failback") else "lost"

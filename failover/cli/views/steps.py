@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from failover.cli import clock, render
-from failover.model.step_rows import StepRow, elapsed_s, step_details
-from failover.model.text import exact_duration, short_duration
+from failover.model.step_rows import StepRow, duration_text, step_details
+from failover.model.text import exact_duration
 
 AWAITED_BY = {
     "before": "before any other change",
@@ -24,7 +24,7 @@ def write_steps(steps: Sequence[StepRow], *, with_commands: bool) -> None:
             step["cluster"],
             step["state"],
             step["attempt"] if step["job"] or step["attempt"] > 1 else "",
-            short_duration(elapsed_s(step, clock.now())),
+            duration_text(step, clock.now()),
         ]
         for step in steps
     ]
@@ -53,14 +53,16 @@ def _planned_course(step: dict[str, Any]) -> str:
     definition = step["definition"]
     if definition["site"] == "source" and step["cluster"] in step["move"]["lost"]:
         if definition["owed_if_lost"]:
-            return f" is owed: it runs when {step['cluster']} returns, and the failback waits for it"
+            return f" stays pending: it runs when {step['cluster']} returns, and the failback waits for it"
         return f" is skipped, because {step['cluster']} is lost"
     place, limit = AWAITED_BY[definition["at"]], exact_duration(definition["timeout_s"])
     if step["question"]:
         within = f" within {limit}" if definition["timeout_s"] and definition["question"] else ""
         unless = ", unless earlier steps stop the old primary" if step["answered_by"] else ""
         return f", {place}: a person must confirm{within}{unless}: {step['question']}"
-    notes = [f"Job from CronJob {definition['job']['namespace']}/{definition['job']['name']}, timeout {limit}"]
+    notes = [
+        f"Job from CronJob {definition['job']['namespace']}/{definition['job']['name']}, timeout {limit}"
+    ]
     if step.get("job_was_sent"):
         notes.append("an earlier run has created it, so only its result is read")
     if definition["always"]:

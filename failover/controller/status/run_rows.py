@@ -5,7 +5,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from failover.controller.runs.step_sentences import describe_blocked, describe_step
 from failover.execution.runs.outcome import RunOutcome, outcome_of
-from failover.execution.runs.step_gate import is_stopping, prerequisite_state, steps_awaiting_person, steps_to_do
+from failover.execution.runs.step_gate import (
+    is_stopping,
+    prerequisite_state,
+    steps_awaiting_person,
+    steps_to_do,
+)
 from failover.execution.runs.step_rows import step_rows
 from failover.model.changes import EffectResult
 from failover.model.codec import to_plain
@@ -128,7 +133,8 @@ def waits_for(run: Run, world: "ObservedFleet | None", held: BlockedReasons) -> 
         return ""
     asking = steps_awaiting_person(run)
     said = {
-        f"{own.move.application} waits for a person to decide step {own.name} in {own.cluster}": 1 for own in asking
+        f"{own.move.application} waits for a person to decide step {own.name} in {own.cluster}": 1
+        for own in asking
     }
     for step in steps_to_do(run):
         progress = run.steps[step.id]

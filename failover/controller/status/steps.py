@@ -1,4 +1,4 @@
-"""The status rows of applications' own steps: those of each application's latest move, of open runs, and all that are owed."""
+"""The status rows of applications' own steps: those of each application's latest move, of open runs, and all that are pending."""
 
 import shlex
 
@@ -12,7 +12,7 @@ from failover.model.ids import ClusterName, StepId
 from failover.model.journal import Run
 from failover.model.step_ledger import MoveRecord, StepLedger, StepRecord
 from failover.model.step_rows import StepRow, StepStage
-from failover.model.team_steps import StepDecision, StepResult
+from failover.model.team_steps import StepDecision
 
 
 def status_step_rows(context: Context) -> list[StepRow]:
@@ -41,8 +41,8 @@ def _ledger_row(context: Context, ledger: StepLedger, move: MoveRecord, record: 
     if record in move.owed:
         row["blocks_failback"] = move.moved_clients and step.definition.owed_if_lost
         if not (record.is_in_run and step.is_in_owed_run):
-            row["state"], row["commands"] = StepResult.OWED.value, [skip]
-            row["owed_since"] = to_plain(run.closed_at or run.steps[step.id].since)
+            row["state"], row["commands"] = StepStage.PENDING.value, [skip]
+            row["pending_since"] = to_plain(run.closed_at or run.steps[step.id].since)
             obstacle = owed_obstacle(context, step)
             row["cause"] = f"it cannot run while {obstacle}" if obstacle else "automation starts it next"
     elif move is ledger.latest and move.is_half_made and record is move.promotion and run.closed_at:

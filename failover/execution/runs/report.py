@@ -8,7 +8,8 @@ from failover.execution.runs.early_removals import EarlyRemoval, early_removals
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.invariants import violations
 from failover.execution.runs.outcome import changes_made, outcome_of, steps_by_error
-from failover.execution.runs.story import RunStory
+from failover.execution.runs.step_rows import step_rows
+from failover.execution.runs.story import RunStory, team_step_event
 from failover.model.changes import EffectResult
 from failover.model.ids import RunId, StepId
 from failover.model.journal import (
@@ -31,6 +32,7 @@ from failover.model.journal import (
 from failover.model.plan import RunKind
 from failover.model.records import PROXIED, ServerAnswer
 from failover.model.step_names import step_name_by_id
+from failover.model.step_rows import StepRow
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.text import join_abbreviated
 from failover.model.values import value_type
@@ -119,6 +121,8 @@ class RunReport:
     """Applications that are left out without being `missing`, such as those that automation leaves to a person."""
     progress: str = ""
     """`sentence` without the errors, which are in `missing`."""
+    steps: tuple[StepRow, ...] = ()
+    """The applications' own steps."""
     timeline: tuple[tuple[datetime, str], ...] = field(default=())
     story: tuple[tuple[datetime, str], ...] = ()
     """The short form of `timeline`, without the errors that are in `missing`."""
@@ -172,6 +176,7 @@ def report(run: Run, entries: Sequence[JournalEntry], others: Sequence[JournalEn
             if part.left_out and all(one.application != part.application for one in outcome.missing)
         ),
         progress=changes_made(run),
+        steps=tuple(step_rows(run)),
         story=_story(run, entries, suspended_at, outcome.state if run.state is RunState.DONE else run.state),
         timeline=_timeline(run, entries, suspended_at),
     )
@@ -336,6 +341,8 @@ def _timeline(
 
 def _describe_event(run: Run, event: object) -> str:
     """The sentence of one event, or "" for events that only the controller needs."""
+    if sentence := team_step_event(run.plan, event):
+        return sentence
     match event:
         case RunOpened():
             waits = "" if event.approved else ", waits for approval"

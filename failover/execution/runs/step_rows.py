@@ -33,7 +33,7 @@ def step_row(run: Run, step: TeamStep, *, needs_person: bool) -> StepRow:
     cause = ""
     if progress.refusal is not None and failed_by_itself(progress):
         cause = progress.refusal.sentence
-    elif state in (StepResult.LOST, StepResult.OWED, StepResult.NOT_NEEDED):
+    elif state in (StepResult.LOST, StepStage.PENDING, StepResult.NOT_NEEDED):
         cause = progress.note
     decisions = [StepDecision.CONFIRM, StepDecision.SKIP]
     if state != StepStage.ASKING and not step.question:
@@ -60,7 +60,7 @@ def step_row(run: Run, step: TeamStep, *, needs_person: bool) -> StepRow:
         "message": progress.note.partition(": ")[2] if state == StepResult.SUCCEEDED else "",
         "decisions": list(progress.decisions),
         "needs_person": needs_person,
-        "waits_for": _awaited(run, step) if state == StepStage.PENDING else "",
+        "waits_for": _awaited(run, step) if state == StepStage.QUEUED else "",
         "commands": [decision_command(run, step, decision) for decision in decisions if needs_person],
     }
 
@@ -79,7 +79,7 @@ def decision_command(run: Run, step: TeamStep, decision: StepDecision) -> str:
 def _state(run: Run, step: TeamStep, *, needs_person: bool) -> StepStage | StepResult:
     progress = run.steps[step.id]
     if progress.team_result is not None:
-        return progress.team_result
+        return StepStage.PENDING if progress.team_result is StepResult.OWED else progress.team_result
     if progress.refusal is not None and failed_by_itself(progress):
         return StepStage.UNKNOWN if progress.refusal.code == STEP_UNKNOWN else StepStage.FAILED
     if needs_person:
@@ -91,7 +91,7 @@ def _state(run: Run, step: TeamStep, *, needs_person: bool) -> StepStage | StepR
     if is_stopping(run) and not step.definition.always:
         return StepStage.NOT_RUN
     has_turn = run.state is RunState.RUNNING and prerequisite_state(run, step) is StepState.DONE
-    return StepStage.RUNNING if has_turn and not step.question else StepStage.PENDING
+    return StepStage.RUNNING if has_turn and not step.question else StepStage.QUEUED
 
 
 def _started_at(run: Run, step: TeamStep, state: StepStage | StepResult) -> datetime | None:

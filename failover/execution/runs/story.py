@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from failover.execution.runs.fold import AUTOMATION
+from failover.execution.runs.step_decisions import PAST_TENSE
 from failover.model.changes import EffectResult, RecordsChange
 from failover.model.database_steps import DatabaseStep, RestartStep
 from failover.model.ids import StepId
@@ -15,10 +16,12 @@ from failover.model.journal import (
     RunApproved,
     RunClosed,
     RunHalted,
+    RunNarrowed,
     RunOpened,
     RunResumed,
     RunState,
     RunWidened,
+    StepDecided,
     StepDone,
     StepFailed,
 )
@@ -26,6 +29,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.records import PROXIED, RecordChange, Verification
 from failover.model.step_names import step_name, step_name_by_id
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, WaitReadyStep
+from failover.model.team_steps import TeamStep
 from failover.model.text import ToldErrors, counted, join_abbreviated, run_kind_text
 
 RUN_NAMES = {
@@ -74,7 +78,8 @@ class RunStory:
             self._runs[entry.run] = _RunSoFar(entry.entry.plan, _scale_groups(entry.entry.plan))
         if (run := self._runs.get(entry.run)) is None:
             return []
-        return list(filter(None, [_run_event(run.plan, entry.entry), *self._step_event(run, entry.entry)]))
+        told = team_step_event(run.plan, entry.entry) or _run_event(run.plan, entry.entry)
+        return list(filter(None, [told, *self._step_event(run, entry.entry)]))
 
     def _step_event(self, run: _RunSoFar, event: object) -> list[str]:
         match event:
@@ -90,6 +95,8 @@ class RunStory:
                 verb = "was not confirmed" if event.result is EffectResult.UNKNOWN else "was not accepted"
                 return [self._error(run, event.step, verb, event.detail)]
             case StepFailed() if event.refusal.code != "needed-step-failed":
+                if isinstance(step := run.plan.by_id.get(event.step), TeamStep):  # each attempt is news
+                    return [f"{step_name(step)} failed: {event.refusal.sentence}"]
                 return [self._error(run, event.step, "failed", event.refusal.sentence)]
             case StepDone():
                 run.ended.add(event.step)
@@ -177,6 +184,24 @@ def _verified(verification: Verification | None) -> str:
     if len(servers) == 1 and servers[0].server.endswith(" API"):
         return f", says the {servers[0].server}"
     return f"; {sum(one.matches for one in servers)} of {len(servers)} name servers agree"
+
+
+def team_step_event(plan: Plan, event: object) -> str:
+    """The sentence for an entry about an application's own step, or about a run that one has split. Else ""."""
+    match event:
+        case RunOpened() if event.carried is not None:
+            names = join_abbreviated(part.application for part in plan.applications)
+            return f"{run_name(plan)} goes on in run {event.carried.id} for {names}"
+        case RunNarrowed():
+            return f"the applications that wait for a person leave this run for run {event.rest}"
+        case StepDecided():
+            name = step_name_by_id(plan, event.step)
+            return f"{name} is {PAST_TENSE[event.decision]} by {event.actor}: {event.reason}"
+        case IntentRecorded() if isinstance(step := plan.by_id.get(event.intent.step), TeamStep):
+            return f"{step_name(step)} starts"
+        case StepDone() if event.team_result is not None:
+            return f"{step_name_by_id(plan, event.step)}: {event.note}"
+    return ""
 
 
 def _run_event(plan: Plan, event: object) -> str:
