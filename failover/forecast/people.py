@@ -31,13 +31,17 @@ class WhyWaiting(Enum):
 
 @value_type
 class WaitForPerson:
-    """One reason to wait for a person. `evacuates`: it ends with `failover evacuate`, after the `commands`."""
+    """One reason to wait for a person.
+
+    `evacuates`: it ends with `failover evacuate`, after the `commands`. `approves`: its command approves a plan.
+    """
 
     code: str
     cause: WhyWaiting
     sentence: str
     commands: tuple[str, ...] = ()
     evacuates: bool = True
+    approves: bool = False
 
 
 def waits_of(
@@ -73,6 +77,7 @@ def waits_of(
                     sentence=writer.sentence,
                     commands=commands,
                     evacuates=False,
+                    approves=is_planned,
                 )
             )
     if application.mode is Mode.APPROVE and all(
@@ -84,6 +89,7 @@ def waits_of(
             sentence="in mode `approve`, the plan waits for approval",
             commands=(APPROVE,),
             evacuates=False,
+            approves=True,
         )
         waits.insert(0, approval)
     return waits
@@ -140,7 +146,7 @@ def commands_for(
     """The commands in the order in which they are typed. An evacuation moves all applications that are still there."""
     before = [command for wait in waits if wait.evacuates for command in wait.commands]
     own = [command for wait in waits if not wait.evacuates for command in wait.commands]
-    approvals = [command for command in own if command == APPROVE]
+    approvals = [APPROVE] if any(wait.approves for wait in waits) else []
     evacuations = []
     if any(wait.evacuates for wait in waits):
         codes = {"regions-at-once", *(wait.code for wait in waits)}

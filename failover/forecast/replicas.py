@@ -79,7 +79,7 @@ def after_suspension(run: LossDryRun, policy: Policy, part: ApplicationPlan) -> 
     """The part as it ends if the application has adaptive traffic, and a cluster without replicas takes some over.
 
     The pre-scaling for the suspension comes first, and fills only clusters that are in DNS. The empty one gets the rest. For
-    example, a plan for 4 + 4 replicas ends as 5 + 3 if the serving cluster has room for a fifth.
+    example, a plan for 4 + 4 replicas ends as 5 + 3 if the serving cluster can hold a fifth.
     """
     starts_cluster = any(row.after and not row.before for row in part.placements)
     if not starts_cluster or policy.application(part.application).traffic is not TrafficOrder.ADAPTIVE:

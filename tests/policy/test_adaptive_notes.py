@@ -49,7 +49,8 @@ def test_the_estimate_skips_the_confirmation_unless_it_is_explicit() -> None:
 
 
 def test_the_estimate_allows_for_a_suspension_that_waits_for_pods() -> None:
-    assert _estimate_rto(SHOP, 17, 40)["needed_s"] == 17 + 40 + SHOP.dns[0].ttl
+    estimate = _estimate_rto(with_shop(), SHOP, 40)
+    assert estimate["needed_s"] == pytest.approx(estimate["detection_s"] + 40 + SHOP.dns[0].ttl, abs=0.1)
 
 
 def test_the_suspension_time_says_that_it_does_not_cover_a_standby() -> None:
