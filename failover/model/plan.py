@@ -72,7 +72,7 @@ class RunKind(StrEnum):
     """Makes an old primary a standby database."""
     SUSPENSION = "suspension"
     """Suspends the second instance of a CronJob that must run in only one cluster."""
-    OWED_STEPS = "owed-steps"
+    OWED_STEPS = "pending-steps"
     """Runs an application's own steps that a move has left for later."""
     ADDRESS_SUSPENSION = "address-suspension"
     """Takes failing clusters out of DNS names until they recover, and changes nothing else."""

@@ -1,4 +1,4 @@
-"""What earlier runs say about an application's own steps: which moves they belong to, which are over, and which are owed."""
+"""What earlier runs say about an application's own steps: which moves they belong to, which are over, and which are pending."""
 
 from collections.abc import Iterable, Mapping
 
@@ -65,7 +65,7 @@ class MoveRecord:
     def owed(self) -> tuple[StepRecord, ...]:
         """The steps that must run although their move no longer waits for them, including those that are running for that reason.
 
-        A lost source's steps are owed once the clients have left it. A cleanup is owed once any step has begun.
+        A lost source's steps are pending once the clients have left it. A cleanup is pending once any step has begun.
         """
         any_has_begun = any(record.has_begun for record in self.steps.values())
         return tuple(

@@ -49,7 +49,7 @@ class StepResult(StrEnum):
     """A person skipped it."""
     LOST = "lost"
     """Its cluster did not answer, and the step has `ifLost: skip`."""
-    OWED = "owed"
+    OWED = "pending"
     """Its cluster did not answer, and the step runs when the cluster returns."""
     NOT_NEEDED = "not-needed"
     """A question that earlier steps have answered."""
@@ -122,7 +122,7 @@ class TeamStep:
     kind: ClassVar[str] = "team-step"
     id: StepId
     application: ApplicationName
-    """The part of the plan. It differs from `move.application` in a run of owed steps."""
+    """The part of the plan. It differs from `move.application` in a run of pending steps."""
     phase: Phase
     cluster: ClusterName
     definition: StepDefinition
@@ -178,7 +178,7 @@ class TeamStep:
 
 
 def owed_part_name(application: ApplicationName, cluster: ClusterName) -> ApplicationName:
-    """The name, such as `steps/shop/east`, under which a plan runs owed steps. They must not lock the application itself."""
+    """The name, such as `steps/shop/east`, under which a plan runs pending steps. They must not lock the application itself."""
     return ApplicationName(f"steps/{application}/{cluster}")
 
 

@@ -90,7 +90,7 @@ class StepDocument(Document):
     )
     if_lost: Literal["skip", "later"] = Field(
         "skip",
-        description="For a source that does not answer. `later`: the step is owed. It runs by itself when the cluster "
+        description="For a source that does not answer. `later`: the step is pending. It runs by itself when the cluster "
         "returns, in every mode, and no client returns there before it.",
     )
     on_failure: Literal["stop", "continue"] = Field(

@@ -1,4 +1,4 @@
-"""Runs an application's owed steps once their cluster has returned, and the cleanups that an interrupted run has left."""
+"""Runs an application's pending steps once their cluster has returned, and the cleanups that an interrupted run has left."""
 
 from collections.abc import Sequence
 
@@ -29,7 +29,7 @@ class OwedSteps(AutomationJob[Place]):
         )
 
     def _ready(self, place: Place) -> Sequence[StepRecord]:
-        """The owed steps of one cluster that may run now, in their order."""
+        """The pending steps of one cluster that may run now, in their order."""
         application, cluster = place
         ledger = self.context.history.step_ledgers.get(application)
         owed = [record for record in (ledger.owed if ledger else ()) if record.step.cluster == cluster]
@@ -40,6 +40,6 @@ class OwedSteps(AutomationJob[Place]):
     async def plan(self, place: Place) -> Proposal | None:
         if not (records := self._ready(place)):
             return None
-        reason = f"{place[0]} owes steps in {place[1]}"
+        reason = f"{place[0]} has pending steps in {place[1]}"
         cited = tuple(dict.fromkeys(f"run={record.run}" for record in records))
         return Proposal(plan=owed_plan(self.context, records), snapshot=None, reason=reason, cited=cited)

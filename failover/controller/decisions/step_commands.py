@@ -60,7 +60,7 @@ class StepCommands:
     async def _skip_outside_run(
         self, decision: StepDecision, request: api.DecidingStep, caller: Caller
     ) -> api.Data:
-        """Skips a step that is owed, or gives up the promotion of a move that has ended half-made."""
+        """Skips a step that is pending, or gives up the promotion of a move that has ended half-made."""
         context = self._context
         ledger = context.history.step_ledgers.get(ApplicationName(request.application), NO_STEPS)
         owed = (record for record in ledger.owed if not (record.is_in_run and record.step.is_in_owed_run))

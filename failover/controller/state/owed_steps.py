@@ -1,4 +1,4 @@
-"""Says what an application's owed step waits for, and plans the run for it."""
+"""Says what an application's pending step waits for, and plans the run for it."""
 
 from collections.abc import Sequence
 
@@ -13,7 +13,7 @@ from failover.planner.steps.builder import ids
 
 
 def owed_obstacle(context: Context, step: TeamStep) -> str:
-    """Why the owed step cannot run now, as a clause; "" if it can."""
+    """Why the pending step cannot run now, as a clause; "" if it can."""
     application, observed = step.move.application, context.observed
     inventory = observed.inventories.get(step.cluster)
     if inventory is None or not observed.reads(step.cluster):

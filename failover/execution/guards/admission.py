@@ -158,7 +158,7 @@ def _common_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
 def blockers_of(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """Yields the pause, freeze or warm-up that keeps automation from carrying out this plan.
 
-    Only a pause stops the fencing of a former database primary, the suspension of a CronJob, or owed steps. These depend on the target's own
+    Only a pause stops the fencing of a former database primary, the suspension of a CronJob, or pending steps. These depend on the target's own
     response, not on the vantages' votes.
     """
     pending = plan.run_kind in (RunKind.FENCING, RunKind.SUSPENSION, RunKind.OWED_STEPS)

@@ -205,7 +205,7 @@ def _cleans_up_after_abort(intent: Intent, run: Run) -> bool:
 
 
 def _needs_no_verdict(run: Run, cluster: str) -> bool:
-    """Whether the run changes a database member, suspends a CronJob, or runs a source's or an owed step in this cluster. The
+    """Whether the run changes a database member, suspends a CronJob, or runs a source's or a pending step in this cluster. The
     cluster has just responded, so no verdict is needed.
     """
     if any(own.cluster == cluster and (own.in_source or own.is_in_owed_run) for own in run.plan.team_steps):

@@ -1,4 +1,4 @@
-"""Derives from the runs what each application's own steps have done, and what is still owed."""
+"""Derives from the runs what each application's own steps have done, and what is still pending."""
 
 from collections.abc import Sequence
 

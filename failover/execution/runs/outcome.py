@@ -254,7 +254,7 @@ def _failed_steps(run: Run) -> Iterator[Shortfall]:
 
 def changes_made(run: Run) -> str:
     """How many of the run's changes are done, such as `3 of 5 changes were made and verified`."""
-    # A question, and a step that was skipped or is owed, have changed nothing.
+    # A question, and a step that was skipped or is pending, have changed nothing.
     idle = {
         step.id
         for step in run.plan.team_steps

@@ -108,7 +108,7 @@ def team_step(definition: StepDefinition, move: StepMove, cluster: ClusterName) 
 def _remaining_steps(
     fleet: FleetView, application: Application, planned: PlannedMove, part: ApplicationSteps
 ) -> list[TeamStep]:
-    """The move's steps in their order, without those that earlier runs have finished or left owed."""
+    """The move's steps in their order, without those that earlier runs have finished or left pending."""
     steps = list(_with_questions(fleet, application, _all_steps(application, planned), part))
     earlier = planned.earlier
     if earlier is None:
