@@ -10,6 +10,7 @@ from failover.cli.render import Colour, Coloured
 from failover.cli.views import databases
 from failover.cli.views.ages import age
 from failover.cli.views.status_safety import safety_line
+from failover.cli.views.steps import write_steps
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
 from failover.model.reasons import if_rebuilt
@@ -108,6 +109,7 @@ def show_wide(status: Status, user: User | None) -> None:
         render.line()
         rows = [[*cells, errors.once(str(note or ""))] for *cells, note in table.rows]
         render.table(table.headings, rows, wide=True)
+    _show_steps(status)
     if "controllers" in status:
         roles = {"acts": "is the leader", "stands by": "is on standby"}
         states = (
@@ -131,6 +133,13 @@ def show_part_tables(status: Status, part: Status) -> None:
         if table.rows:
             render.line()
             table.write(wide=True)
+    _show_steps(part)
+
+
+def _show_steps(status: Status) -> None:
+    if steps := status.get("steps"):
+        render.line()
+        write_steps(steps, with_commands=False)
 
 
 def _member_state(member: EtcdMemberRow) -> str:
