@@ -32,9 +32,6 @@ from failover.controller.state.caller import Caller
 from failover.controller.status.document import STATUS_KEY
 from failover.controller.status.run_rows import run_row
 from failover.execution.guards.admission import is_automatic
-from failover.execution.runs.run_splits import waiting_parts
-from failover.execution.runs.step_gate import prerequisite_state, steps_awaiting_person
-from failover.execution.runs.team_step_gate import OVER
 from failover.model import api
 from failover.model.codec import canonical_json, to_plain
 from failover.model.errors import (
@@ -54,7 +51,7 @@ from failover.model.ids import (
     RunId,
     VantageName,
 )
-from failover.model.journal import Run, RunState, StepState
+from failover.model.journal import RunState
 from failover.model.plan import RunKind
 from failover.model.policy import ClusterAccess, ClusterEntry, Fleet, Policy, VantageEntry
 from failover.model.ports import Store
@@ -304,8 +301,7 @@ class StandaloneCommand:
                     if follower.rest and run.state.final:
                         await self._finish(controller, RunId(follower.rest))
                     return run.state.value
-                if _only_waits_for_person(run):
-                    print_message(f"run {run_id} stays open, and goes on with your decision")
+                if follower.needs_decision:
                     return run.state.value
                 if not context.leadership.acting(context.now()):
                     raise Stop(
@@ -319,19 +315,6 @@ class StandaloneCommand:
                         await context.journal_changed.wait()
                 except TimeoutError:
                     continue
-
-
-def _only_waits_for_person(run: Run) -> bool:
-    """Whether the run's cleanups and other applications have got as far as they can."""
-    waiting = steps_awaiting_person(run)
-    if not waiting or waiting_parts(run):
-        return False
-    return all(
-        step in waiting
-        or run.steps[step.id].state in OVER
-        or prerequisite_state(run, step) is StepState.PENDING
-        for step in run.plan.steps
-    )
 
 
 async def _settle_holds(controller: Controller) -> None:

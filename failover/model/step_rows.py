@@ -80,6 +80,10 @@ def duration_text(step: StepRow, now: float | None) -> str:
     return "" if seconds is None else short_duration(seconds)
 
 
+def person_sentence(step: StepRow) -> str:
+    return f"{step['application']} waits for a person to decide step {step['name']} in {step['cluster']}"
+
+
 def running_sentence(step: StepRow, now: float) -> str:
     """Such as `shop waits for step promote in west: 40 s of 5m, image cannot be pulled`."""
     used = f"{short_duration(elapsed_s(step, now))} of {exact_duration(step['timeout_s'])}"

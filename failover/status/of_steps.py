@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from failover.model.step_rows import StepRow, StepStage, elapsed_s, running_sentence
+from failover.model.step_rows import StepRow, StepStage, elapsed_s, person_sentence, running_sentence
 from failover.model.team_steps import StepResult
 from failover.model.text import capitalised
 from failover.status.condition import DEFAULT, Condition, Severity
@@ -52,8 +52,9 @@ def request_to_person(steps: Sequence[StepRow], step: StepRow) -> Condition:
 
 
 def waits_of(status: Status, run: RunRow, now: float) -> list[str]:
-    """What the run waits for. Its running steps come first, with the time that they have used."""
-    waits = run["waits_for"].split("; ")
+    """What the run waits for besides a person, for whom there is a condition. Its running steps come first."""
+    asks = {person_sentence(step) for step in status.get("steps", ()) if step["needs_person"]}
+    waits = [wait for wait in run["waits_for"].split("; ") if wait not in asks]
     running = [
         running_sentence(step, now)
         for step in status.get("steps", ())

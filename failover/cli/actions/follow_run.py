@@ -26,25 +26,12 @@ LEADER_WAIT_S = 5.0
 """Seconds that a standby controller, or a restart, may take to continue a run."""
 REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S = 40.0, 0.3
 """A remote client cannot go on without a controller, so it waits for the next one."""
-KEEPS_WAITING = "Decide in another terminal; this command keeps waiting. Ctrl-C ends only the waiting, and the run stays open."
 
 
 class RunFollower:
-    """Prints the new journal entries of one run.
+    """Prints the new journal entries of one run. `waits_for`: returns what the run waits for now."""
 
-    `waits_for`: returns what the run waits for now. `while_waiting`: what the command does while a step waits for a person.
-    """
-
-    def __init__(
-        self,
-        reader: "StoreReader",
-        run: str,
-        *,
-        after: int,
-        waits_for: Callable[[], str],
-        while_waiting: str = "",
-    ) -> None:
-        self._while_waiting = while_waiting
+    def __init__(self, reader: "StoreReader", run: str, *, after: int, waits_for: Callable[[], str]) -> None:
         self._reader, self.run, self._seen, self._waits_for = reader, run, after, waits_for
         self._formatter = JournalFormatter(lambda name: reader.entries(run=name))
         self._news_at = self._wrote_at = time.monotonic()
@@ -53,8 +40,8 @@ class RunFollower:
         self.halted = ""
         self.rest = ""
         """The run in which this one's waiting applications continue."""
-        self.waiting: list[str] = []
-        """The subjects of the steps that wait for a person."""
+        self.needs_decision = False
+        """Nothing more happens until a person decides about a step."""
 
     @property
     def quiet_s(self) -> float:
@@ -88,7 +75,7 @@ class RunFollower:
                 self.rest = event["rest"]
         if rows and self._formatter.has_team_steps(self.run):
             self._announce_waiting_steps()
-        if time.monotonic() - self._wrote_at > QUIET_S and not (self.closed or self.waiting):
+        if time.monotonic() - self._wrote_at > QUIET_S and not self.closed:
             self._wrote_at = time.monotonic()
             waits_for = self._waits_for()
             if waits_for:
@@ -99,21 +86,29 @@ class RunFollower:
                 print_message(f"          {waits_for}")
 
     def _announce_waiting_steps(self) -> None:
+        from failover.execution.runs.run_splits import only_waits_for_person
         from failover.execution.runs.step_rows import step_rows
         from failover.status.of_steps import request_to_person
 
-        steps = step_rows(_run_named(self._reader, self.run))
-        told, self.waiting = self.waiting, []
-        for step in (step for step in steps if step["needs_person"]):
-            request = request_to_person(steps, step)
-            self.waiting.append(request.subject)
-            if request.subject not in told:
-                lines = [one_line(request.sentence), *(f"  `{command}`" for command in request.commands)]
-                print_message("\n".join(filter(None, (*lines, self._while_waiting))))
+        run = _run_named(self._reader, self.run)
+        steps = step_rows(run)
+        requests = [request_to_person(steps, step) for step in steps if step["needs_person"]]
+        self.needs_decision = only_waits_for_person(run)
+        if (
+            not self.needs_decision
+        ):  # cleanups or other applications go on, and `waits_for` names the step meanwhile
+            return
+        for request in requests:
+            print_message(one_line(request.sentence))
+            for command in request.commands:
+                print_message(f"  `{command}`")
+        print_message(
+            f"run {self.run} stays open, and goes on with your decision. Details: `failover step list`"
+        )
 
 
 def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bool = False) -> int:
-    """Show a run's progress until it ends, halts or loses its controller. Returns the exit code of the command.
+    """Show a run's progress until it ends, halts, needs a decision or loses its controller. Returns the exit code.
 
     `after`: skip journal entries up to this number. `verb`: the user's command, such as `abort`. `strict`: fail if a change
     stays pending because a cluster does not answer.
@@ -122,9 +117,7 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
         (LEADER_WAIT_S, POLL_EVERY_S) if place.remote is None else (REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S)
     )
     with place.reader(patient=True) as reader:
-        follower = RunFollower(
-            reader, run, after=after, waits_for=lambda: _waits_for(reader, run), while_waiting=KEEPS_WAITING
-        )
+        follower = RunFollower(reader, run, after=after, waits_for=lambda: _waits_for(reader, run))
         alive_at = time.monotonic()
         try:
             while True:
@@ -134,6 +127,8 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
                     return follow(place, follower.rest, verb=verb, strict=strict) or code
                 if follower.closed:
                     return end_of_run(reader, run, verb=verb, strict=strict)
+                if follower.needs_decision:
+                    return exit_codes.PARTIAL
                 if follower.halted and follower.quiet_s > HALTED_S:
                     print_message(halted_run_advice(run, follower.halted))
                     return exit_codes.PARTIAL

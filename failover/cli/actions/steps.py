@@ -39,8 +39,10 @@ def list_steps(place: Place, application: str, output: render.Format) -> None:
         render.print_message(f"no move of {application or 'any application'} has had steps")
 
 
-def decide_step(place: Place, request: api.DecidingStep, *, yes: bool, wait: bool) -> int:
-    """Send the decision and follow its run. Returns the exit code."""
+def decide_step(
+    place: Place, request: api.DecidingStep, output: render.Format, *, yes: bool, wait: bool
+) -> int:
+    """Send the decision and follow its run. As data, it then prints the application's steps. Returns the exit code."""
     if not request.reason.strip():
         raise Stop(exit_codes.USAGE, "give a reason with --reason: the journal and the report record it")
     head = journal_head(place)
@@ -49,7 +51,10 @@ def decide_step(place: Place, request: api.DecidingStep, *, yes: bool, wait: boo
     answer = command(place, api.DECIDE_STEP, request, after=head)
     if not answer.get("alone"):  # a command that has done the work itself has shown the decision
         render.print_message(str(answer["note"]))
-    return finish(place, answer, wait=wait, after=head)
+    code = finish(place, answer, wait=wait, after=head)
+    if render.is_machine_format(output):
+        list_steps(place, request.application, output)
+    return code
 
 
 def _ask(place: Place, request: api.DecidingStep, status: Status) -> None:

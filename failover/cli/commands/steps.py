@@ -37,13 +37,14 @@ def _make_decision(decision: str) -> Callable[..., None]:
         state: State = None,
         policies: Policies = None,
         take_over: TakeOver = False,
+        output: Output = render.Format.TABLE,
     ) -> None:
         from failover.cli.actions.steps import decide_step
 
         request = api.DecidingStep(
             application=application, step=step, decision=decision, cluster=cluster, reason=reason
         )
-        raise Stop(decide_step(place_of(state, policies, take_over), request, yes=yes, wait=wait))
+        raise Stop(decide_step(place_of(state, policies, take_over), request, output, yes=yes, wait=wait))
 
     return decide
 

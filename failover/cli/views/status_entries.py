@@ -227,10 +227,10 @@ def _run_waits(status: Status, conditions: Sequence[Condition]) -> tuple[str, ..
     subjects = {one.subject for one in conditions}
     several = sum(run["state"] in UNFINISHED_STATES for run in status["runs"]) > 1
     return tuple(
-        (f"Run {run['id']}: " if several and run["waits_for"] else "")
-        + _stopped(join_abbreviated(waits_of(status, run, clock.now()), 1))
+        (f"Run {run['id']}: " if several else "") + _stopped(waits)
         for run in status["runs"]
         if run["state"] == "running" and run["id"] in subjects and is_current(status)
+        if (waits := join_abbreviated(waits_of(status, run, clock.now()), 1))
     )
 
 

@@ -96,14 +96,17 @@ class StepCommands:
                     )
         names = {known.name: [step.name for step in known.steps] for known in context.policy.applications}
         if request.application not in names:
-            return UsageError(f"there is no application {application!r}")
+            return UsageError(
+                f"there is no application {application!r}: `failover step list` shows what waits"
+            )
         if request.step not in (own := names[ApplicationName(request.application)]):
             known = f"its steps are {', '.join(own)}" if own else "it has none"
             return UsageError(
                 f"application {application} has no step {one_line(request.step, 80)!r}: {known}"
             )
+        where = f" in {one_line(request.cluster, 80)}" if request.cluster else ""
         return _refused(
-            f"step {request.step} of {application} waits for no decision: see `failover step list`"
+            f"step {request.step} of {application} waits for no decision{where}: see `failover step list`"
         )
 
 

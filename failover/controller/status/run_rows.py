@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from failover.controller.runs.step_sentences import describe_blocked, describe_step
-from failover.execution.runs.outcome import RunOutcome, outcome_of
+from failover.execution.runs.outcome import RunOutcome, changing_steps, outcome_of
 from failover.execution.runs.step_gate import (
     is_stopping,
     prerequisite_state,
@@ -17,8 +17,8 @@ from failover.model.codec import to_plain
 from failover.model.ids import RunId, StepId
 from failover.model.journal import Run, RunState, StepState
 from failover.model.reasons import STEP_WAITS
-from failover.model.step_rows import StepRow
-from failover.model.steps import ChangeRecordsStep, is_change
+from failover.model.step_rows import StepRow, person_sentence
+from failover.model.steps import ChangeRecordsStep
 from failover.model.text import join_abbreviated, short_duration
 from failover.status import document
 
@@ -51,7 +51,7 @@ def run_row(
     A running controller passes `world` (the latest state of clusters and zones) and `held` (why steps are blocked), so that the
     row can say how far a wait is and what blocks a step.
     """
-    changing = [step for step in run.plan.steps if is_change(step)]
+    changing = changing_steps(run)
     done = sum(1 for step in changing if run.steps[step.id].state is StepState.DONE)
     outcome = outcome_of(run.plan, run) if run.state.final else RunOutcome(state=run.state)
     row: document.RunRow = {
@@ -89,6 +89,11 @@ def run_row(
     }
     if run.plan.team_steps:
         row["steps"] = join_abbreviated(map(_step_in_brief, step_rows(run)), STEPS_NAMED)
+    for part in run.plan.applications:
+        if (
+            part.left_out and part.left_out.code == STEP_WAITS and not outcome.missing
+        ):  # automation does not miss it
+            row["sentence"] += f"; {part.application} is left out: {part.left_out.sentence}"
     if outcome.missing and all(shortfall.code == STEP_WAITS for shortfall in outcome.missing):
         row["handed_over"] = True
     return row
@@ -132,10 +137,7 @@ def waits_for(run: Run, world: "ObservedFleet | None", held: BlockedReasons) -> 
     if run.state is not RunState.RUNNING:
         return ""
     asking = steps_awaiting_person(run)
-    said = {
-        f"{own.move.application} waits for a person to decide step {own.name} in {own.cluster}": 1
-        for own in asking
-    }
+    said = {person_sentence(row): 1 for row in step_rows(run) if row["needs_person"]}
     for step in steps_to_do(run):
         progress = run.steps[step.id]
         if progress.state in (StepState.DONE, StepState.FAILED) or step in asking:

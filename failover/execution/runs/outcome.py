@@ -252,15 +252,19 @@ def _failed_steps(run: Run) -> Iterator[Shortfall]:
         )
 
 
-def changes_made(run: Run) -> str:
-    """How many of the run's changes are done, such as `3 of 5 changes were made and verified`."""
-    # A question, and a step that was skipped or is pending, have changed nothing.
+def changing_steps(run: Run) -> list[Step]:
+    """The steps that count as changes. A question changes nothing, nor does a skipped or pending step."""
     idle = {
         step.id
         for step in run.plan.team_steps
         if step.question or run.steps[step.id].team_result not in (None, StepResult.SUCCEEDED)
     }
-    states = [run.steps[step.id].state for step in run.plan.steps if is_change(step) and step.id not in idle]
+    return [step for step in run.plan.steps if is_change(step) and step.id not in idle]
+
+
+def changes_made(run: Run) -> str:
+    """How many of the run's changes are done, such as `3 of 5 changes were made and verified`."""
+    states = [run.steps[step.id].state for step in changing_steps(run)]
     done = states.count(StepState.DONE)
     if not states:
         return "no change was needed"

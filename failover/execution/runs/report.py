@@ -205,6 +205,9 @@ def _phases(
     records = {step.id for step in run.plan.steps if isinstance(step, ChangeRecordsStep)}
     acknowledged = _acknowledged_times(records, entries)
     served = {step: run.steps[step].since for step in records if run.steps[step].state is StepState.DONE}
+    if any(isinstance(entry.entry, RunOpened) and entry.entry.carried for entry in entries[:1]):
+        # The run that it was split from has the earlier entries. A change that is served was accepted by then.
+        acknowledged = served | acknowledged
     for step, removals in early.items():
         acknowledged[step] = max(one.accepted_at for one in removals)
         if all(one.served_at for one in removals):

@@ -7,11 +7,11 @@ others could neither deploy nor fail back.
 from collections.abc import Collection
 
 from failover.execution.runs.fold import with_plan
-from failover.execution.runs.step_gate import steps_awaiting_person
+from failover.execution.runs.step_gate import prerequisite_state, steps_awaiting_person
 from failover.execution.runs.team_step_gate import OVER
 from failover.model.databases import is_database_part
 from failover.model.ids import ApplicationName, RunId
-from failover.model.journal import Run, RunNarrowed, RunOpened
+from failover.model.journal import Run, RunNarrowed, RunOpened, StepState
 from failover.model.plan import Plan
 from failover.model.reasons import STEP_WAITS, Refusal
 from failover.model.values import replace
@@ -29,6 +29,19 @@ def waiting_parts(run: Run) -> frozenset[ApplicationName]:
     waiting |= {name for name in unfinished if is_database_part(name)}
     has_others = any(step.application not in waiting for step in run.plan.steps)
     return frozenset(waiting if unfinished <= waiting and has_others else ())
+
+
+def only_waits_for_person(run: Run) -> bool:
+    """Whether a step waits for a person, and the run's cleanups and other applications have got as far as they can."""
+    waiting = steps_awaiting_person(run)
+    if not waiting or waiting_parts(run):
+        return False
+    return all(
+        step in waiting
+        or run.steps[step.id].state in OVER
+        or prerequisite_state(run, step) is StepState.PENDING
+        for step in run.plan.steps
+    )
 
 
 def split_events(

@@ -27,6 +27,10 @@ def step_row(run: Run, step: TeamStep, *, needs_person: bool) -> StepRow:
     state = _state(run, step, needs_person=needs_person)
     started_at = _started_at(run, step, state)
     ended_at = progress.since if started_at and progress.state in OVER else None
+    if (
+        started_at and ended_at and started_at > ended_at
+    ):  # a step before this answered question has run again
+        started_at = None
     has_job = not step.question and (
         step.job_was_sent or progress.may_have_applied or state == StepResult.SUCCEEDED
     )
@@ -52,9 +56,7 @@ def step_row(run: Run, step: TeamStep, *, needs_person: bool) -> StepRow:
         "cleanup": step.definition.always,
         "started_at": to_plain(started_at) if started_at else None,
         "ended_at": to_plain(ended_at) if ended_at else None,
-        "duration_s": round(max(0.0, (ended_at - started_at).total_seconds()), 1)
-        if started_at and ended_at
-        else None,
+        "duration_s": round((ended_at - started_at).total_seconds(), 1) if started_at and ended_at else None,
         "cause": cause,
         # The note is `Job NAME succeeded: MESSAGE`.
         "message": progress.note.partition(": ")[2] if state == StepResult.SUCCEEDED else "",
@@ -116,6 +118,8 @@ def _awaited(run: Run, step: TeamStep) -> str:
         needed = run.plan.by_id[name]
         if not isinstance(needed, TeamStep):
             return step_name(needed).removeprefix("the wait for ")
+        if needed.key == step.key:
+            return "the answer to its question"
         if needed.definition.stops_on_failure or not failed_by_itself(run.steps[name]):
             return f"step {needed.name} in {needed.cluster}"
     return ""

@@ -191,7 +191,7 @@ def team_step_event(plan: Plan, event: object) -> str:
     match event:
         case RunOpened() if event.carried is not None:
             names = join_abbreviated(part.application for part in plan.applications)
-            return f"{run_name(plan)} goes on in run {event.carried.id} for {names}"
+            return f"{run_name(plan)} goes on for {names} in a run of its own, {event.carried.id}"
         case RunNarrowed():
             return f"the applications that wait for a person leave this run for run {event.rest}"
         case StepDecided():
