@@ -62,6 +62,7 @@ class LiveControllerState:
     """Its release knows the journal fields that `without_advice` removes."""
     reads_unedited_baselines: bool = True
     reads_untested_applications: bool = True
+    reads_steps: bool = True
 
 
 def zone_gaps(lacks: Iterable[UnusableTarget]) -> frozenset[tuple[str, str]]:

@@ -1,6 +1,7 @@
 """What earlier runs say about an application's own steps: which moves they belong to, which are over, and which are pending."""
 
 from collections.abc import Iterable, Mapping
+from itertools import dropwhile
 
 from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
 from failover.model.team_steps import StepMove, StepPlace, StepResult, TeamStep
@@ -62,19 +63,22 @@ class MoveRecord:
         return self.promotion is not None and not self.moved_clients
 
     @property
+    def has_begun(self) -> bool:
+        return any(record.has_begun for record in self.steps.values())
+
+    @property
     def owed(self) -> tuple[StepRecord, ...]:
         """The steps that must run although their move no longer waits for them, including those that are running for that reason.
 
         A lost source's steps are pending once the clients have left it. A cleanup is pending once any step has begun.
         """
-        any_has_begun = any(record.has_begun for record in self.steps.values())
         return tuple(
             record
             for record in self.steps.values()
             if not record.is_over
             if record.result is StepResult.OWED or not record.is_in_run or record.step.is_in_owed_run
             if (record.step.definition.owed_if_lost and self.moved_clients)
-            or (record.step.definition.always and any_has_begun)
+            or (record.step.definition.always and self.has_begun)
         )
 
 
@@ -101,7 +105,29 @@ class StepLedger:
 
     @property
     def owed(self) -> tuple[StepRecord, ...]:
-        return tuple(record for move in self.moves for record in move.owed)
+        """A cleanup that a later move has too is left to that move: it could undo what that one has done."""
+        owed: list[StepRecord] = []
+        for position, move in enumerate(self.moves):
+            taken_over = {
+                (record.step.name, record.step.cluster)
+                for later_move in self.moves[position + 1 :]
+                for record in later_move.steps.values()
+                if later_move.has_begun and record.step.definition.always
+            }
+            for record in move.owed:
+                holds_clients = move.moved_clients and record.step.definition.owed_if_lost
+                if (
+                    holds_clients
+                    or record.is_in_run
+                    or (record.step.name, record.step.cluster) not in taken_over
+                ):
+                    owed.append(record)
+        return tuple(owed)
+
+    def has_left_sources(self, move: StepMove) -> bool:
+        """Whether this move, or a later one that replaced it, has taken the clients out of its sources."""
+        since = dropwhile(lambda record: record.move.id != move.id, self.moves)
+        return any(record.moved_clients and record.move.sources[:1] == move.sources[:1] for record in since)
 
     def owed_before_return(self, cluster: ClusterName) -> TeamStep | None:
         """The first step that must run in the cluster before it gets clients again."""

@@ -211,3 +211,5 @@ class StepJobState:
     message: str = ""
     has_started: bool = True
     """False while none of its pods has started a container."""
+    is_ending: bool = False
+    """It has failed, and its pods are being stopped."""

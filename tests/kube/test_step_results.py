@@ -60,7 +60,9 @@ def ended(exit_code: int, **details: str) -> dict[str, Any]:
     ],
 )
 def test_a_job_without_a_condition_runs_whatever_its_pod_does(seen: dict[str, Any], cause: str) -> None:
-    assert judge_job(job(), [seen], NOW) == StepJobState(stage=JobStage.RUNNING, cause=cause)
+    assert judge_job(job(), [seen], NOW) == StepJobState(
+        stage=JobStage.RUNNING, cause=cause, has_started=seen["status"]["phase"] != "Pending"
+    )
 
 
 def test_a_container_that_restarts_in_place_is_judged_by_its_last_end() -> None:

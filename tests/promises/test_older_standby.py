@@ -9,12 +9,14 @@ import pytest
 from failover.controller.leading.notes import Note
 from failover.execution.runs.outcome import outcome_of
 from failover.lab.virtual import run_virtual
+from failover.model import api
 from failover.model.codec import canonical_json
 from failover.model.errors import UsageError
 from failover.model.policy import OnShortage
 from tests.controller import test_drill_evidence as evidence
 from tests.controller import test_standby_drills as drills
 from tests.controller.test_intended_state import ended, start
+from tests.controller.test_policy_changes import send
 from tests.controller.test_region_loss_in_virtual_time import a_healthy_fleet
 from tests.controller.test_slow_api_servers import slow_down
 from tests.promises.journal_fields import journal_fields
@@ -22,6 +24,7 @@ from tests.support.database_fleet import NORTH, SOUTH, WEST, DatabaseFleet, data
 from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import a_site
 from tests.support.policies import policy
+from tests.team_steps.stage import LOCK
 
 KNOWN = set((Path(__file__).parent / "before-incidents/journal-fields.txt").read_text().split())
 ADVICE = {"ApplicationPlan.unknown_capacity", "ObjectRow.replaceable", "Refusal.to_replace"}
@@ -34,6 +37,12 @@ OF_EDITS = {"BaselineReplicas.unedited", "ClusterBaseline.unedited"} | {
 OF_LEFT_OUT_APPLICATIONS = {"DrillMeasured.not_tested"} | {
     f"UntestedApplication.{name}" for name in ("application", "reason", "rto_s")
 }
+OF_STEPS = (
+    *("TeamStep.", "StepDefinition.", "JobTemplate.", "StepMove.", "StepJobChange."),
+    *("StepDecided.", "StepDone.team_result", "RunNarrowed.", "RunOpened.carried"),
+    *("Run.", "StepProgress.", "PhaseTime."),  # the value of `carried`
+)
+"""The beginnings of the fields that only an application's own steps put into the journal."""
 
 
 def add_standby(fleet: FakeFleet, *, upgraded: bool) -> None:
@@ -49,7 +58,22 @@ async def journaled_advice(fleet: FakeFleet) -> set[str]:
 
 
 def test_every_new_field_is_kept_from_an_older_standby() -> None:
-    assert journal_fields() - KNOWN == ADVICE | OF_STANDBY_DRILLS | OF_EDITS | OF_LEFT_OUT_APPLICATIONS
+    new = {field for field in journal_fields() - KNOWN if not field.startswith(OF_STEPS)}
+    assert new == ADVICE | OF_STANDBY_DRILLS | OF_EDITS | OF_LEFT_OUT_APPLICATIONS
+
+
+def test_a_policy_with_steps_waits_for_the_upgrade() -> None:
+    async def story() -> None:
+        fleet = await a_healthy_fleet()
+        with_step = policy(applications=(replace(policy().applications[0], steps=(LOCK,)),))
+        add_standby(fleet, upgraded=False)
+        with pytest.raises(UsageError, match="upgrade standby"):
+            await send(fleet, api.POLICY_CHECK, with_step)
+        add_standby(fleet, upgraded=True)
+        await send(fleet, api.POLICY_CHECK, with_step)
+        await fleet.stop()
+
+    run_virtual(story())
 
 
 @pytest.mark.parametrize("upgraded", [False, True])

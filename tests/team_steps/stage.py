@@ -95,7 +95,7 @@ class StepFleet(DatabaseFleet):
                 )
 
     def _deploy(self, application: Application) -> None:
-        if application.beside or application.dns[:1] and application.dns[0].publish is Publish.ALL:
+        if application.beside or (application.dns[:1] and application.dns[0].publish is Publish.ALL):
             super()._deploy(application)
             return
         for name in CLUSTERS:

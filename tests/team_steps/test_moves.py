@@ -6,9 +6,11 @@ from typing import Any
 import pytest
 
 from failover.model.errors import Refused, UsageError
+from failover.model.guard_settings import GuardSettings
 from failover.model.journal import RunState
 from failover.model.policy import Mode, Policy, TrafficOrder, Writers
 from failover.model.team_steps import StepDefinition
+from failover.model.traffic import StatedLoad
 from failover.model.zones import Publish
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH, WEST
 from tests.support.policies import WEB
@@ -215,7 +217,7 @@ def test_a_step_that_may_fail_leaves_the_run_partial() -> None:
         fleet.results["warm"] = FAILS
         fleet.kill(NORTH)
         await fleet.until_published(SOUTH)
-        await fleet.clock.sleep(1200)
+        await fleet.clock.sleep(200)
         assert (fleet.order(), [run.state for run in fleet.runs()]) == (["warm@south-1"], [RunState.PARTIAL])
 
     play(story, with_steps(step("warm", "before", onFailure="continue")))
@@ -282,12 +284,30 @@ def test_a_run_that_gives_way_still_gets_its_cleanup() -> None:
     play(story, with_steps(*steps, step("unlock", "after", always=True, **planned)))
 
 
+def test_an_overtaken_drain_leaves_its_cleanup_to_the_failover() -> None:
+    async def story(fleet: StepFleet) -> None:
+        await fleet.begin("drain")
+        await fleet.until_waiting("go")
+        await fleet.fail_over()
+        await fleet.revive(NORTH)
+        await fleet.until_idle()
+        assert fleet.order() == ["lock@south-1", "promote@south-1"], (
+            "the old primary must not resume its writes"
+        )
+
+    preparation = (
+        step("lock", "before", during="drain"),
+        step("go", "before", confirm="Go?", during="drain"),
+    )
+    play(story, with_steps(*preparation, PROMOTE, step("resume", "after", site="source", always=True)))
+
+
 def test_a_promotion_with_an_unknown_result_is_not_repeated_elsewhere() -> None:
     async def story(fleet: StepFleet) -> None:
         await fleet.begin("drain")
         await fleet.until(fleet.jobs, seconds=60)
         fleet.kill(SOUTH)
-        await fleet.clock.sleep(600)
+        await fleet.until_waiting("promote")
         for run, _ in fleet.waiting():
             await fleet.say("abort", run=run.id)
         await fleet.until_idle()
@@ -295,7 +315,7 @@ def test_a_promotion_with_an_unknown_result_is_not_repeated_elsewhere() -> None:
         _, asking = await fleet.until_waiting("promote")
         assert ("may have promoted south-1" in asking.question, len(fleet.jobs())) == (True, 1)
 
-    play(story, with_steps(step("promote", "promote", acceptTwoPrimaries=True)))
+    play(story, with_steps(step("promote", "promote", acceptTwoPrimaries=True, timeout="30s")))
 
 
 @pytest.mark.parametrize(
@@ -325,15 +345,20 @@ def test_a_suspension_runs_no_step_and_the_evacuation_runs_those_after_dns() -> 
     async def story(fleet: StepFleet) -> None:
         fleet.kill(WEST)
         await fleet.until(lambda: WEST not in fleet.published(), seconds=120)
-        assert (fleet.jobs(), {run.plan.run_kind for run in fleet.runs()}) == ([], {"address-suspension"})
+        kinds = {run.plan.run_kind for run in fleet.runs()}
+        assert (fleet.jobs(), kinds) == ([], {"address-suspension", "preparation"})
         await fleet.until(fleet.order, seconds=120, step=1)
         await fleet.until_idle()
         fleet.results["follow"] = FAILS
         await fleet.revive(WEST)
-        await fleet.clock.sleep(900)
+        await fleet.clock.sleep(200)
         assert (fleet.order(), fleet.published()) == (["tell@north-1", "follow@west-1"], [NORTH, SOUTH])
 
-    play(story, everywhere(step("tell", "after"), FOLLOW, traffic=TrafficOrder.ADAPTIVE))
+    policy = everywhere(
+        step("tell", "after"), FOLLOW, traffic=TrafficOrder.ADAPTIVE, load=StatedLoad(utilisation=0.2)
+    )
+    timing = replace(policy.fleet.timing, confirm_s=20.0)  # longer than a suspension takes
+    play(story, replace(policy, fleet=replace(policy.fleet, timing=timing), guards=GuardSettings()))
 
 
 def test_an_application_without_dns_names_moves_with_its_steps() -> None:

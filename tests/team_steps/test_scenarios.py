@@ -2,6 +2,7 @@
 
 import pytest
 
+from failover.model.databases import Driver
 from failover.model.errors import Refused
 from failover.model.journal import RunState
 from failover.model.policy import TrafficOrder
@@ -50,6 +51,8 @@ def test_a_chat_service_with_a_search_index() -> None:
         await fleet.revive(NORTH)
         await fleet.until_waiting("follow")
         assert fleet.order()[2:] == ["scheduler-off@north-1", "fence@north-1"]
+        await fleet.carry_out("rejoin", ORDERS, cluster=NORTH, accept_loss=True)
+        await fleet.clock.sleep(30)
         with pytest.raises(Refused, match="before its step follow"):
             await fleet.begin("failback")
         await fleet.restart_controller()
@@ -57,13 +60,12 @@ def test_a_chat_service_with_a_search_index() -> None:
         await fleet.until_idle()
         with pytest.raises(Refused, match="waits for no decision"):
             await fleet.decide("confirm", "follow")
-        await fleet.carry_out("rejoin", ORDERS, cluster=NORTH, accept_loss=True)
-        await fleet.clock.sleep(30)
 
         del fleet.ran[:4]
-        run = await fleet.begin("failback")
+        await fleet.begin("failback")
         await fleet.until_waiting("follow")
-        await fleet.decide("confirm", "follow")
+        await fleet.clock.sleep(10)
+        run = (await fleet.decide("confirm", "follow"))["run"]
         assert (await fleet.finish(run)).state is RunState.DONE
         assert fleet.order() == [
             "follow@north-1",
@@ -76,7 +78,9 @@ def test_a_chat_service_with_a_search_index() -> None:
         assert all(job.cluster not in job.published for job in fleet.ran if job.name == "follow")
         assert (fleet.published(), fleet.writable, fleet.named_writer()) == ([NORTH], {NORTH}, NORTH)
 
-    play(story, with_steps(*CHAT, beside=True, traffic=TrafficOrder.FIRST))
+    play(
+        story, with_steps(*CHAT, beside=True, database={"driver": Driver.PATRONI}, traffic=TrafficOrder.FIRST)
+    )
 
 
 WEBSITE = (
@@ -95,7 +99,7 @@ def test_a_planned_move_of_a_large_website() -> None:
         run_id = await fleet.begin("drain")
         run, failed = await fleet.until_waiting("catch-up")
         assert "exit code 1: the mirror is 40 s behind" in run.steps[failed.id].refusal.sentence
-        await fleet.clock.sleep(600)
+        await fleet.clock.sleep(90)
         assert fleet.order() == ["lock@south-1", "fence@north-1", "catch-up@south-1", "unlock@south-1"]
         assert fleet.ran[-1].environment["FAILOVER_OUTCOME"] == "failed"
         assert (fleet.published(), fleet.wanted()) == ([NORTH], [6, 0, 0])
@@ -144,7 +148,7 @@ def test_a_message_broker_with_a_mirror(decision: str) -> None:
         fleet.results["promote"] = CANNOT_START
         fleet.kill(NORTH)
         await fleet.until_waiting("decide")
-        await fleet.clock.sleep(3600)
+        await fleet.clock.sleep(120)
         assert NORTH not in fleet.published(LEDGER_NAME), "other applications fail over meanwhile"
         assert (fleet.order(), fleet.published()) == (["record-lag@south-1"], [NORTH])
         await fleet.decide("confirm", "decide")

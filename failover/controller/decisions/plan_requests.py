@@ -34,7 +34,9 @@ def plan_request(context: Context, request: api.Planning, actor: str) -> PlanReq
             "clusters, automation or `failover sync` suspends the duplicate"
         )
     if kind is RunKind.OWED_STEPS:
-        raise UsageError("pending steps run by themselves when their cluster returns: see `failover step list`")
+        raise UsageError(
+            "pending steps run by themselves when their cluster returns: see `failover step list`"
+        )
     if kind.about_addresses:
         raise UsageError(
             "only automation suspends addresses. `failover failback` restores a suspended address"

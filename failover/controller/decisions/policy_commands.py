@@ -9,6 +9,7 @@ import asyncio
 from contextlib import suppress
 from pathlib import Path
 
+from failover.controller.decisions.step_commands import refuse_steps_during_upgrade
 from failover.controller.decisions.team_commands import TeamCommands
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.policies.policy_watcher import PolicySource
@@ -166,6 +167,7 @@ class PolicyCommands:
             raise UsageError(f"this controller's version cannot read the pushed policy: {error}") from None
         bundle = replace(bundle, teams=())
         result = await asyncio.to_thread(source.validate, bundle)
+        refuse_steps_during_upgrade(self._context, result.policy)
         before = self._context.policy
         if before.fleet.name and result.policy.fleet.name != before.fleet.name:
             raise _refused(

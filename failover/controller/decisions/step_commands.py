@@ -11,10 +11,11 @@ from failover.model import api
 from failover.model.errors import Refused, UsageError
 from failover.model.ids import ApplicationName, RunId
 from failover.model.journal import Entry, Run, StepDecided
+from failover.model.policy import Policy
 from failover.model.reasons import STEP_WAITS, Refusal
 from failover.model.step_ledger import NO_STEPS, StepRecord
 from failover.model.team_steps import StepDecision, TeamStep
-from failover.model.text import one_line
+from failover.model.text import join_abbreviated, one_line
 
 
 class StepCommands:
@@ -135,3 +136,10 @@ def _answer(run: RunId, step: TeamStep, decision: StepDecision) -> api.Data:
         "state": "running",
         "note": f"step {step.name} of {step.move.application} in {step.cluster} {note}",
     }
+
+
+def refuse_steps_during_upgrade(context: Context, policy: Policy) -> None:
+    """Raises UsageError if the policy has steps, and a controller could read neither it nor the journal of its runs."""
+    older = [peer.name for peer in context.controllers() if not peer.reads_steps]
+    if older and any(application.steps for application in policy.applications):
+        raise UsageError(f"upgrade {join_abbreviated(older)} first: older controllers cannot read `steps`")

@@ -6,6 +6,7 @@ for the team, and stored as the application's next numbered revision. Deploying 
 
 import asyncio
 
+from failover.controller.decisions.step_commands import refuse_steps_during_upgrade
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.policies.policy_watcher import PolicySource
 from failover.controller.policies.replica_requests import with_requests
@@ -165,6 +166,7 @@ class TeamCommands:
             earlier = await self._earlier_push(request, last)
             accepted = await asyncio.to_thread(revalidate_push, bundle, earlier, load=source.validate)
             await self._require_secrets(accepted, request.revision)
+            refuse_steps_during_upgrade(context, accepted.result.policy)
             return before, accepted
         try:
             sent: TeamPush = replace(
@@ -179,6 +181,7 @@ class TeamCommands:
         accepted = await asyncio.to_thread(
             accept, bundle, team, sent, key=context.releases.key, load=source.validate
         )
+        refuse_steps_during_upgrade(context, accepted.result.policy)
         # Each load does this too. An object that breaks it must fail here, before it is stored.
         await asyncio.to_thread(with_requests, {team.name: accepted.result.manifests[team.name]})
         return before, accepted

@@ -47,6 +47,7 @@ class Note:
     reads_standby_drills: bool = False
     reads_unedited_baselines: bool = False
     reads_untested_applications: bool = False
+    reads_steps: bool = False
     volume: Space | None = None
     backups: BackupState | None = None
     bursts: BurstOrder | None = later(None)

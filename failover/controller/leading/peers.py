@@ -110,6 +110,7 @@ class Peers:
             reads_advice=True,
             reads_unedited_baselines=True,
             reads_untested_applications=True,
+            reads_steps=True,
             reads_standby_drills=True,
             bursts=self.bursts,
             backups=context.backups if context.backups != BackupState() else None,
@@ -231,6 +232,7 @@ class Peers:
             reads_advice=note.reads_advice,
             reads_unedited_baselines=note.reads_unedited_baselines,
             reads_untested_applications=note.reads_untested_applications,
+            reads_steps=note.reads_steps,
             reads_standby_drills=note.reads_standby_drills,
         )
 

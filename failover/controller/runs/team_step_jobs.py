@@ -19,6 +19,7 @@ from failover.model.ids import ClusterName, StepId
 from failover.model.journal import Entry, Run, StepDone, StepFailed, StepState
 from failover.model.ports import Cluster
 from failover.model.reasons import STEP_FAILED, STEP_UNKNOWN, Refusal
+from failover.model.step_ledger import NO_STEPS
 from failover.model.team_steps import (
     JobStage,
     JobTemplate,
@@ -124,7 +125,7 @@ class TeamStepJobs:
             sentence = f"its result is unknown, because Job {step.job_name} has not ended within {_timeout(step)}{cause}"
             await self._fail(run, step, STEP_UNKNOWN, sentence)
         else:
-            if job.cause or job.has_started:
+            if (job.cause or job.has_started) and not job.is_ending:
                 causes[step.id] = job.cause
             await self._context.ports.clock.sleep(POLL_S)
 
@@ -195,12 +196,9 @@ class TeamStepJobs:
 
     def _outcome(self, run: Run, step: TeamStep) -> str:
         """How the move stands: `running` until the clients have moved, then `moved`; for a cleanup also `failed` or `aborted`."""
-        ledger = self._context.history.step_ledgers.get(step.move.application)
-        has_moved = ledger is not None and any(
-            record.moved_clients for record in ledger.moves if record.move.id == step.move.id
-        )
         if step.is_in_owed_run:
-            return "moved" if has_moved else "aborted"
+            ledger = self._context.history.step_ledgers.get(step.move.application, NO_STEPS)
+            return "moved" if ledger.has_left_sources(step.move) else "aborted"
         if step.definition.at is not StepPlace.AFTER:
             return "running"
         if state_of_needs(run, step) is StepState.DONE:

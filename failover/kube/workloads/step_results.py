@@ -39,7 +39,8 @@ def judge_job(job: RawObject, listed: Sequence[RawObject] | None, now: datetime)
     failure = conditions.get("Failed") or conditions.get("FailureTarget")
     if failure is None:
         cause = "its pods cannot be read" if listed is None else _running_cause(job, pods, now)
-        return StepJobState(stage=JobStage.RUNNING, cause=cause, message=message)
+        has_started = listed is None or any(_has_started(pod) for pod in pods)
+        return StepJobState(stage=JobStage.RUNNING, cause=cause, message=message, has_started=has_started)
 
     cause = _failure_cause(failure, pods)
     # Before Kubernetes 1.31, a Job is `Failed` while its pods are still being stopped.
@@ -52,7 +53,7 @@ def judge_job(job: RawObject, listed: Sequence[RawObject] | None, now: datetime)
     # The pods go at the deadline. Until then, the reason why they could not start says more than the deadline does.
     blocked = next((text for pod in pods for text in _start_obstacles(pod, now)), "")
     stopping = f"{cause}, and its pod has not stopped yet" if may_run else ""
-    return StepJobState(stage=JobStage.RUNNING, cause=blocked or stopping, message=message)
+    return StepJobState(stage=JobStage.RUNNING, cause=blocked or stopping, message=message, is_ending=True)
 
 
 def _own_pods(job: RawObject, listed: Sequence[RawObject]) -> list[RawObject]:
@@ -63,6 +64,11 @@ def _own_pods(job: RawObject, listed: Sequence[RawObject]) -> list[RawObject]:
         if any(owner["uid"] == job["metadata"]["uid"] for owner in owners):
             own.append(pod)
     return sorted(own, key=lambda pod: pod["metadata"]["creationTimestamp"], reverse=True)
+
+
+def _has_started(pod: RawObject) -> bool:
+    has_run = (_state(status, "running") or status.get("lastState") for _, status in _containers(pod))
+    return _phase(pod) in ("Running", *ENDED_PHASES) or any(has_run) or any(_endings(pod))
 
 
 def _running_cause(job: RawObject, pods: Sequence[RawObject], now: datetime) -> str:

@@ -127,6 +127,8 @@ def _continues(fleet: FleetView, earlier: MoveRecord, change: ServingChange) -> 
         return False
     if fleet.returns or move.during is MoveKind.FAILBACK:
         return fleet.returns and move.during is MoveKind.FAILBACK and move.target in fleet.sources
+    if move.during is not _kind(fleet) and not (earlier.moved_clients or earlier.promotion):
+        return False  # an outage that overtakes a drain has other steps, and must not wait for the drain's
     if earlier.moved_clients and not change.leaving.issubset(move.sources):
         return False
     asked = fleet.sources if earlier.moved_clients else ()
