@@ -89,6 +89,7 @@ LONG = (
 NODES = ("databases/test_on_nodes.py", "e2e/", "install/")
 LABS = (
     "cli/test_following.py",
+    "team_steps/test_commands.py",
     "cli/test_long_running.py",
     "cli/test_without_a_controller.py",
     "crashpoints/",

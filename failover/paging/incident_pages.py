@@ -49,6 +49,8 @@ NEXT_ATTEMPT_S = 10.0
 """A further page must outlast automation's next attempt."""
 RUN_OPENS_S = 2.0
 """A loss's page waits this long for the run that needs approval, so that one page can report both."""
+SAME_QUESTION_S = 300.0
+"""A step that asks later than this after a fault began has a page of its own."""
 RECOVERY_S = 30.0
 """Vantages find a cluster healthy within this time of its first answer."""
 UNCONFIRMED_AFTER_S = 90.0
@@ -124,10 +126,19 @@ class IncidentPager:
         yield from new
 
     def _is_asked_already(self, decision: PagingAlert, told: Sequence[PagingAlert]) -> bool:
-        """Whether the page about the fault has offered this approval. An open page keeps the commands of its first message."""
-        if decision.code != "approval" or any(page.key == decision.key for page in self._sent):
+        """Whether the page about the fault has offered this decision. An open page keeps its first message's commands."""
+        if any(page.key == decision.key for page in self._sent):
             return False
-        return any(decision.commands[-1] in page.commands for page in told if not _is_decision(page.code))
+        faults = [page for page in told if not _is_decision(page.code)]
+        if (
+            decision.code == "step-asks"
+        ):  # its command names no run, so a later move's question has the same one
+            return any(
+                decision.commands[0] in page.commands
+                and seconds_of(decision.since) - seconds_of(page.since) < SAME_QUESTION_S
+                for page in faults
+            )
+        return decision.code == "approval" and any(decision.commands[-1] in page.commands for page in faults)
 
     def _has_outlived_its_cause(self, page: PagingAlert) -> bool:
         """A page about an application is true as long as its clients fail, for whichever cause. A region's loss lasts until

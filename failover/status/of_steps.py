@@ -134,13 +134,14 @@ def _failure(steps: Sequence[StepRow], step: StepRow) -> Condition:
         "Find out what it has done, then retry, skip or confirm it" if is_unknown else "",
         since=step["ended_at"],
         # A blind retry could repeat what has happened, so the person looks first.
-        commands=(inspect if is_unknown else "", *step["commands"]),
+        commands=(f"failover step list {step['application']}" if is_unknown else "", *step["commands"]),
     )
 
 
 def _stuck(step: StepRow) -> Condition:
+    """It has the code and subject of the failure that follows at the timeout, so that one fault pages once."""
     return _step_condition(
-        "step-stuck",
+        "step-failed",
         step,
         f"{_title(step)} is stuck",
         capitalised(step["cause"]),

@@ -308,7 +308,6 @@ TABLE: Mapping[str, ConditionKind] = {
     # Applications' own steps. Each is a decision of its own, within the fault that its move answers.
     "step-asks": _STEP,
     "step-failed": _STEP,
-    "step-stuck": _STEP,
     "move-half-made": _STEP,
     "cleanup-pending": _STEP,
     "step-pending": ConditionKind(INFO, Rank.NONE, TASK, "steps"),

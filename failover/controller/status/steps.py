@@ -61,6 +61,9 @@ def _inspect_command(context: Context, row: StepRow) -> str:
     namespace, _, name = row["job"].partition("/")
     timed_out = bool(row["timeout_s"]) and (row["duration_s"] or 0.0) >= row["timeout_s"] - 1
     verb = "logs" if row["state"] == StepStage.FAILED and not timed_out else "describe"
+    shown = f"{verb} job/{name}"
+    if row["state"] == StepStage.UNKNOWN:  # the Job may be gone, and its events outlast it
+        shown = f"get events --field-selector involvedObject.name={name}"
     entries = (entry for entry in context.policy.fleet.clusters if entry.name == ClusterName(row["cluster"]))
     kube_context = next((entry.access.context for entry in entries), "") or row["cluster"]
-    return f"kubectl --context {shlex.quote(kube_context)} {verb} job/{name} -n {namespace}"
+    return f"kubectl --context {shlex.quote(kube_context)} {shown} -n {namespace}"
