@@ -59,6 +59,7 @@ from failover.controller.watches.monitoring_gaps import MonitoringGapWatch
 from failover.controller.watches.new_workloads import LIST_EVERY_S, NewWorkloadWatch
 from failover.controller.watches.object_watch import ObjectWatch
 from failover.controller.watches.overwritten import OverwrittenScaleWatch
+from failover.controller.watches.step_templates import StepTemplateWatch
 from failover.health import Inputs, judge
 from failover.health.detector import forget_idle_turns
 from failover.model import api
@@ -133,7 +134,7 @@ class Controller:
         """Create the watches here, since they depend only on the context and no other part uses them."""
         context = self.context
         self.journal_heads, self._resolvers = JournalHeadWatch(context), ResolverWatch(context)
-        self._new_workloads = NewWorkloadWatch(context)
+        self._new_workloads, self._step_templates = NewWorkloadWatch(context), StepTemplateWatch(context)
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = MonitoringGapWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), LossOutlook(context)
@@ -303,6 +304,7 @@ class Controller:
         await self.runner.stop()
         await self._resolvers.stop()
         await self._new_workloads.stop()
+        await self._step_templates.stop()
         await self._objects.stop()
         await self._baselines.stop()
         await self.context.leadership.give_up()
@@ -416,6 +418,7 @@ class Controller:
             outside = (
                 *self.listener_causes(now.wall),
                 *self.journal_heads.causes(),
+                *self._step_templates.causes(),
                 *self.inbox.causes(now),
                 *self.inbox.warnings.causes(context.policy, now.mono),
             )
@@ -433,6 +436,8 @@ class Controller:
             self._resolvers.ask_due()
         if self._due("new-workloads", LIST_EVERY_S, now):
             self._new_workloads.check()
+        if not self.alone and self._due("step-templates", 1.0, now):
+            self._step_templates.check()
         for run in context.open_runs():
             await resume_or_abort(context, run, may_resume=partial(self._due, f"resume/{run.id}", 1.0, now))
         self.decider.consider()

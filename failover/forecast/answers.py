@@ -10,8 +10,16 @@ from failover.forecast.dry_run import LossDryRun, refusals_of
 from failover.forecast.outcome import ApplicationForecast, ForecastAnswer, Obstacle, ReplicaShortfall
 from failover.forecast.people import SINGLE_WRITER, WaitForPerson, WhyWaiting, commands_for, waits_of
 from failover.forecast.recovery import recovery_of
+from failover.forecast.team_steps import (
+    StepDuration,
+    StepFacts,
+    describe_durations,
+    step_obstacles,
+    step_waits,
+    steps_of,
+)
 from failover.model.ids import ApplicationName, ClusterName, Domain
-from failover.model.plan import ApplicationPlan
+from failover.model.plan import ApplicationPlan, Plan
 from failover.model.policy import Application, OnShortage, Policy, WorkloadRef
 from failover.model.reasons import SHORTAGES, WORKLOAD_MISSING
 from failover.model.text import counted, join_abbreviated
@@ -48,6 +56,7 @@ class Findings:
     unread: frozenset[ClusterName] = frozenset()
     doubts: list[str] = field(default_factory=list)
     caveats: list[str] = field(default_factory=list)
+    step_durations: tuple[StepDuration, ...] = ()
 
     @property
     def short(self) -> list[ReplicaShortfall]:
@@ -75,7 +84,7 @@ class Findings:
 
 
 def findings_of(
-    fleet: FleetView, policy: Policy, run: LossDryRun, writers: Sequence[LostWriter]
+    fleet: FleetView, policy: Policy, run: LossDryRun, writers: Sequence[LostWriter], steps: StepFacts
 ) -> dict[ApplicationName, Findings]:
     """Reads the plans. The result has every application of the policy, and `is_touched` tells which of them matter."""
     automatic, by_hand = (
@@ -104,7 +113,9 @@ def findings_of(
         shed_to |= {(row.cluster, row.workload): row.after for row in own.part.sheds}
     for own in findings.values():
         if is_touched(fleet, own, run):
+            made = run.automatic if own.part is automatic.get(own.application.name) else run.by_hand
             _read_part(fleet, policy, own, run, shed_to)
+            _read_steps(own, made, steps)
     _note_unread_clusters(fleet, run, list(findings.values()))
     return findings
 
@@ -142,6 +153,18 @@ def _read_part(
         # Missing replicas explain an overload.
         own.obstacles += own.clients.obstacles if not own.short else ()
         own.doubts += filter(None, [own.clients.doubt])
+
+
+def _read_steps(own: Findings, plan: Plan, facts: StepFacts) -> None:
+    name = own.application.name
+    steps = steps_of(plan, name)
+    own.waits += step_waits(steps)
+    for step, obstacle in step_obstacles(plan, steps, facts):
+        if step.definition.stops_on_failure:
+            own.obstacles.append(obstacle)
+        else:
+            own.caveats.append(f"{obstacle.sentence}, but the move goes on without it")
+    own.step_durations = facts.before_dns(name, (step.definition for step in steps if not step.question))
 
 
 def _note_single_writers(fleet: FleetView, own: Findings) -> None:
@@ -199,9 +222,16 @@ def answer_for(
     elif waits:
         answer, reasons = ForecastAnswer.PERSON, waits + own.caveats
     else:
-        answer, reasons = ForecastAnswer.AUTOMATIC, own.caveats
+        answer, reasons = ForecastAnswer.AUTOMATIC, list(own.caveats)
+        if own.step_durations:
+            reasons.append(f"the recovery time includes {describe_durations(own.step_durations)}")
         recovery = recovery_of(
-            policy, own.application, run.lost, pods_s=pods_s, loses_writer=bool(own.writers)
+            policy,
+            own.application,
+            run.lost,
+            pods_s=pods_s,
+            loses_writer=bool(own.writers),
+            steps=own.step_durations,
         )
         recovery_s = recovery.total_s
     return ApplicationForecast(

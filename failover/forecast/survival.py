@@ -18,6 +18,7 @@ from failover.forecast.provider_apis import api_outage_risks, provider_notes
 from failover.forecast.scheduling_risks import scheduling_risks
 from failover.forecast.successors import takeover_obstacles
 from failover.forecast.takeover import TakeoverAnswer, Takeovers
+from failover.forecast.team_steps import StepFacts
 from failover.forecast.witnesses import blind_vantages, witnesses_by_region
 from failover.model.fitness import LiveControllerState
 from failover.model.ids import ClusterName, Domain, DomainKind
@@ -70,14 +71,17 @@ def survivability(
     controllers: Sequence[LiveControllerState] = (),
     unlisted: Sequence[Unlisted] = (),
     pods_s: Mapping[str, float] = MappingProxyType({}),
+    steps: StepFacts | None = None,
 ) -> Survivability:
     """Forecasts each of these losses, by default that of every domain.
 
     `situation`: the guards' present facts. `controllers`: the loss of the leader's region is survived only if the next leader
     could act. `unlisted`: the workloads that the policy does not protect. `pods_s`: each application's measured start time.
+    `steps`: without them, it is unknown whether an application's own steps could run.
     """
     asked = [loss if isinstance(loss, tuple) else (loss,) for loss in losses] or losses_of(policy)
-    forecaster = Forecaster(snapshot, policy, situation, controllers, unlisted, pods_s)
+    steps = steps or StepFacts()
+    forecaster = Forecaster(snapshot, policy, situation, controllers, unlisted, pods_s, steps)
     fleet, outcomes = forecaster.fleet, [forecaster.outcome(loss) for loss in asked]
     unable = [
         f"{cluster} cannot serve {application.name}: {cause}"
@@ -87,7 +91,7 @@ def survivability(
     ]
     if unable and any(outcome.broken for outcome in outcomes):
         passing = replace(snapshot, services={}, uncovered_names={})
-        if_passing = Forecaster(passing, policy, situation, controllers, unlisted, pods_s)
+        if_passing = Forecaster(passing, policy, situation, controllers, unlisted, pods_s, steps)
         outcomes = [_blaming_checks(outcome, if_passing) for outcome in outcomes]
     return Survivability(
         outcomes=tuple(outcomes),
@@ -116,6 +120,7 @@ class Forecaster:
         controllers: Sequence[LiveControllerState],
         unlisted: Sequence[Unlisted],
         pods_s: Mapping[str, float],
+        steps: StepFacts,
     ) -> None:
         whole = Domain(kind=DomainKind.FLEET, name=policy.fleet.name)
         nothing = PlanRequest(run_kind=RunKind.EVACUATION, domain=whole, sources=(), by_person=True)
@@ -127,7 +132,7 @@ class Forecaster:
         capacity = usable_capacity(fleet, ())
         self.free = {cluster: capacity.total(cluster) for cluster in fleet.entries if fleet.fresh(cluster)}
         self._snapshot, self._policy, self._controllers, self._pods_s = snapshot, policy, controllers, pods_s
-        self._situation = situation_of(snapshot, policy, situation)
+        self._situation, self._steps = situation_of(snapshot, policy, situation), steps
         self._takeovers, self._risks = Takeovers(fleet, self.targets, unlisted), scheduling_risks(fleet)
         self._runs: dict[frozenset[ClusterName], LossDryRun] = {}
 
@@ -138,7 +143,7 @@ class Forecaster:
             run = dry_run(self._snapshot, self._situation, domain, lost, self.blind)
             self._runs[lost] = replace(run, needs=replicas.capacity_needed(fleet, self._policy, run))
         run, writers = self._runs[lost], tuple(lost_writers(fleet, lost))
-        findings = findings_of(fleet, self._policy, run, writers)
+        findings = findings_of(fleet, self._policy, run, writers, self._steps)
         whole_region = any(one.kind in (DomainKind.PROVIDER, DomainKind.REGION) for one in domains)
         takeovers = self._takeovers.findings(lost, whole_region=whole_region)
         for obstacle in (

@@ -168,6 +168,27 @@ class DrilledStandby:
 
 
 @value_type
+class DrilledStep:
+    """One of an application's own steps in a drill.
+
+    `during`: `drain`, `failback` or `rehearsal`. `result`: a `StepResult`, or one of the words below. `note` gives the cause of
+    a failure, or why the step did not run. `seconds`: None unless its Job was seen to end.
+    """
+
+    FAILED: ClassVar[str] = "failed"
+    UNKNOWN: ClassVar[str] = "unknown"
+    NOT_RUN: ClassVar[str] = "not run"
+    NOT_REHEARSED: ClassVar[str] = "not rehearsed"
+    application: ApplicationName
+    name: str
+    cluster: ClusterName
+    during: str
+    result: str
+    seconds: float | None = None
+    note: str = ""
+
+
+@value_type
 class DrillBegan:
     """A drill has begun. A refused or missed drill ends in the same batch of journal entries.
 
@@ -234,6 +255,7 @@ class DrillEnded:
     requests: Requests = Requests()
     kept: KeptRequests | None = later(None)
     """None if no vantage reported a keep-alive connection."""
+    steps: tuple[DrilledStep, ...] = later(())
 
 
 @value_type

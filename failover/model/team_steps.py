@@ -162,7 +162,7 @@ class TeamStep:
     @property
     def promotes(self) -> bool:
         """Whether the step makes another cluster the primary, by a Job or by a person's hands."""
-        is_own = self.question == self.definition.question
+        is_own = self.question == self.definition.question and not self.move.rehearsal
         return is_own and self.definition.at is StepPlace.PROMOTE and not self.in_source
 
     @property

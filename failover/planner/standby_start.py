@@ -1,14 +1,15 @@
 """Plans the start of a standby drill: one replica of each workload that a standby cluster keeps at 0.
 
 The plan is pre-scaling without a source. So the baseline stays 0, a failover uses the replicas, and the end of pre-scaling stops them.
+It also rehearses the applications' own steps that are marked for it.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator, Sequence
 
 from failover.model.delivery import Certainty
-from failover.model.drills import DrilledStandby
+from failover.model.drills import DrillBegan, DrilledStandby
 from failover.model.holds import HoldAbility
-from failover.model.ids import ClusterName, Domain
+from failover.model.ids import ClusterName, Domain, StepId
 from failover.model.inventory import WorkloadState
 from failover.model.plan import ApplicationPlan, Placement, Plan, RunKind
 from failover.model.plan_request import PlanRequest
@@ -16,14 +17,16 @@ from failover.model.policy import Application, Mode, Policy, Workload
 from failover.model.reasons import Refusal
 from failover.model.reverts import would_be_reverted
 from failover.model.snapshot import Snapshot
-from failover.model.steps import Step
-from failover.model.values import value_type
+from failover.model.steps import Phase, ScaleStep, Step, WaitReadyStep
+from failover.model.team_steps import MoveKind, StepMove, StepPlace
+from failover.model.values import replace, value_type
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.placement.eligibility import target_refusal
 from failover.planner.steps.assumptions import assumptions_of
-from failover.planner.steps.builder import Builder, Resize
+from failover.planner.steps.builder import Builder, Resize, ids
 from failover.planner.target.baseline_recording import baseline_rows
+from failover.planner.team_steps.ordering import team_step
 from failover.planner.together.groups import published_in
 
 REASON = "shows that the workload can start in this standby"
@@ -35,10 +38,9 @@ class StandbyStart:
     standbys: tuple[DrilledStandby, ...]
 
 
-def plan_standby_start(
-    snapshot: Snapshot, policy: Policy, domain: Domain, only: Collection[str]
-) -> StandbyStart:
-    """Covers every application with a standby in the domain, or `only` some."""
+def plan_standby_start(snapshot: Snapshot, policy: Policy, domain: Domain, began: DrillBegan) -> StandbyStart:
+    """Covers every application with a standby in the domain, or those that the drill lists."""
+    only = began.drill.applications
     fleet = view_fleet(snapshot, policy, PlanRequest(run_kind=RunKind.PREPARATION, domain=domain, sources=()))
     inside = {one.name for one in policy.fleet.clusters_in(domain)}
     parts, steps, standbys, refusals = [], list[Step](), list[DrilledStandby](), list[Refusal]()
@@ -47,15 +49,26 @@ def plan_standby_start(
         if not clusters or application.mode is Mode.OBSERVE or (only and application.name not in only):
             continue
         refusals += _unknown_refusals(fleet, application, clusters)
-        rows: list[Resize] = []
+        rows, own_steps = list[Resize](), list[Step]()
         for cluster in clusters:
             if stopped := _stopped_workloads(fleet, application, cluster):
                 standby, starts = _plan_standby(fleet, application, cluster, stopped)
-                standbys.append(standby)
-                rows += starts
-        if rows:
+            elif _rehearses_in_running_standby(fleet, application, cluster):
+                gap = "its replicas were running already, so only its steps were tested"
+                standby, starts = (
+                    DrilledStandby(application=application.name, cluster=cluster, gaps=(gap,)),
+                    [],
+                )
+            else:
+                continue
+            standbys.append(standby)
+            rows += starts
+            scales = Builder(application=application.name).grow(starts)
+            own_steps += scales
+            own_steps += [] if standby.faults else _rehearsal(fleet, application, cluster, began, scales)
+        if own_steps:
             parts.append(_part(fleet, application, rows))
-            steps += Builder(application=application.name).grow(rows)
+            steps += own_steps
     used = sorted({one.cluster for one in standbys})
     refusals += filter(None, (target_refusal(fleet, fleet.entries[name]) for name in used))
     verdicts = tuple((name, fleet.kind(name)) for name in used)
@@ -104,6 +117,50 @@ def _stopped_workloads(fleet: FleetView, application: Application, cluster: Clus
         for one in placed
         if not runs(cluster, one) and any(runs(name, one) for name in application.clusters)
     ]
+
+
+def _rehearses_in_running_standby(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    """Without DNS names, nothing shows that a cluster with replicas has no clients."""
+    is_standby = bool(application.dns) and cluster not in published_in(fleet, application)
+    return is_standby and any(step.rehearse for step in application.steps)
+
+
+def _rehearsal(
+    fleet: FleetView,
+    application: Application,
+    cluster: ClusterName,
+    began: DrillBegan,
+    scales: Sequence[ScaleStep],
+) -> list[Step]:
+    """The steps with `rehearse`, in the order of a failover to this standby. As there, only `after` steps wait for ready pods."""
+    move = StepMove(
+        id=began.id,
+        application=application.name,
+        during=MoveKind.FAILOVER,
+        sources=tuple(sorted(published_in(fleet, application))),
+        target=cluster,
+        rehearsal=True,
+    )
+    steps: list[Step] = []
+    for place in StepPlace:
+        marked = [step for step in application.steps if step.rehearse and step.at is place]
+        if marked and scales and place is StepPlace.AFTER:
+            steps.append(
+                WaitReadyStep(
+                    id=StepId(f"ready:{application.name}:{cluster}"),
+                    application=application.name,
+                    phase=Phase.CAPACITY,
+                    targets=tuple(dict.fromkeys((cluster, scale.workload, 1) for scale in scales)),
+                    deadline_s=began.drill.hold_s,
+                    needs=ids(scales),
+                    reason="the steps with `at: after` expect ready pods",
+                )
+            )
+        for definition in marked:
+            # A failed rehearsal holds nothing and pages nobody.
+            step = team_step(replace(definition, stops_on_failure=False), move, cluster)
+            steps.append(replace(step, needs=ids((*scales, *steps))))
+    return steps
 
 
 def _plan_standby(

@@ -24,6 +24,8 @@ class PlayedDrill(TypedDict):
     result: NotRequired[str]
     """The outcome for people, such as `passed for 1 of 2 applications`."""
     sentence: str
+    to_finish: NotRequired[list[str]]
+    """The commands that finish the moves whose steps a drill has left undone. No failback is safe before."""
     to_sync: NotRequired[list[str]]
     """The applications that need `failover sync` to undo the drain of a drill that could not fail back and no longer awaits
     failback.

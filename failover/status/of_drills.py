@@ -31,7 +31,7 @@ def drill_conditions(status: Status) -> Iterator[Condition]:
             one["domain"],
             sentence=f"Drill {one['name']} could not fail back: {one['sentence']}. To undo the drill's changes:",
             since=one["ended_at"],
-            commands=syncs or (f"failover failback {one['domain']}",),
+            commands=tuple(one.get("to_finish", ())) or syncs or (f"failover failback {one['domain']}",),
             drill=one["name"],
         )
     stranded = {one["id"] for one in drills["stranded"]}

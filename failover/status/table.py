@@ -387,6 +387,7 @@ TABLE: Mapping[str, ConditionKind] = {
         "application {subjects} cannot be read from the API server, so its state in that cluster is unknown",
         part=CausePart.API_SERVER,
     ),
+    "step-unready": _blind_spot(WARN, "a step of application {subjects} could not run in that cluster"),
     "fence-missing": _blind_spot(PAGE, "cluster {subjects} would not reject changes from a former leader"),
     "cluster-replaced": ConditionKind(
         PAGE,

@@ -70,6 +70,19 @@ def write_drills(rows: list[dict[str, Any]], output: render.Format) -> None:
     )
 
 
+def _write_steps(made: DrillReport) -> None:
+    rows = [
+        [step.application, step.name, step.cluster, step.during, step.result, wording.step_duration(step)]
+        for step in made.steps
+    ]
+    render.table(["APPLICATION", "STEP", "CLUSTER", "DURING", "RESULT", "TOOK"], rows)
+    for step in made.steps:
+        if step.note:
+            render.paragraph(
+                f"{step.application}, step {step.name} in {step.cluster}: {step.note}", indent="  "
+            )
+
+
 def show_drill(made: DrillReport, output: render.Format) -> None:
     """Print a drill's report: its outcome, objectives (`promises`), failed requests, phases, and the last year's drills."""
     if render.data(to_plain(made), output):
@@ -98,6 +111,9 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
         )
     if made.remedy:
         render.paragraph(made.remedy, indent="  ")
+    if made.steps:
+        render.line()
+        _write_steps(made)
     if made.spans:
         render.line()
         rows = [

@@ -175,11 +175,15 @@ class Commands:
         namespaces = {one.ref.namespace for own in context.policy.applications for one in own.workloads}
         await context.observed.workload_lists.refresh(context.policy, namespaces)
         proposed = await proposed_policy(context, request.policy) if request.policy else None
+        if proposed is None:
+            await context.step_templates.refresh(context.policy)
         judgement = await self._judgement()
         policy, snapshot = proposed or context.policy, context.snapshot(judgement)
         domains = [find_domain(policy.fleet, text) for text in request.domains]
         snapshot = await snapshot_under(context, proposed, snapshot) if proposed else snapshot
-        result = await context.survivability(domains, pairs=request.pairs, snapshot=snapshot, policy=policy)
+        result = await context.survivability(
+            domains, pairs=request.pairs, snapshot=snapshot, policy=policy, is_proposed=bool(proposed)
+        )
         return survivability_row(result, estimate_rtos(context, policy))
 
     async def leave(self, request: api.Leaving, caller: Caller) -> api.Data:

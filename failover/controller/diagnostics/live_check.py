@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from failover.controller.clock import SystemClock
 from failover.controller.diagnostics.delivery_warnings import revert_warnings
 from failover.controller.diagnostics.name_checks import name_problems
+from failover.controller.diagnostics.step_checks import check_steps
 from failover.controller.state.observed import entries_at, workloads_at, zone_names
 from failover.controller.state.selection import selected_policy
 from failover.model.codec import to_plain
@@ -177,7 +178,10 @@ async def _cluster_problems(
         ]
     if any(not item.warning for item in found):
         problems = []  # the check of the permissions has named the cause
-    return [*found, *await _missing_step_permissions(policy, cluster), *problems, *warnings]
+    steps = await _missing_step_permissions(policy, cluster)
+    if not steps and not isinstance(seen, str):
+        steps = await check_steps(policy, name, cluster, manifests)
+    return [*found, *steps, *problems, *warnings]
 
 
 async def _missing_step_permissions(policy: Policy, cluster: "KubeCluster") -> list[PermissionProblem]:

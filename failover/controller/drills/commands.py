@@ -21,6 +21,7 @@ from failover.controller.state.context import Context
 from failover.execution.drills.ending import not_proven_clause
 from failover.execution.drills.selection import drill_participants, first_entry_for, next_domain
 from failover.execution.runs.outcome import outcome_of
+from failover.forecast.team_steps import will_ask
 from failover.model import api
 from failover.model.codec import from_plain, to_plain
 from failover.model.drills import (
@@ -159,15 +160,12 @@ class DrillCommands:
         if began.drill.how is not DrillMethod.PLAN:
             return None
         faults = "; ".join(filter(None, (*found.faults, await self.validate())))
-        waits = any(
-            one.code in MANUAL_MOVE_CODES
-            for one in outcome_of(from_plain(Plan, found.answer["plan"])).missing
-        )
-        plan = (
-            "a failover plan that needs a person to move a database writer, a CronJob or a workload with `writers: single`"
-            if waits
-            else "a complete plan"
-        )
+        planned: Plan = from_plain(Plan, found.answer["plan"])
+        plan = "a complete plan"
+        if any(one.code in MANUAL_MOVE_CODES for one in outcome_of(planned).missing):
+            plan = "a failover plan that needs a person to move a database writer, a CronJob or a workload with `writers: single`"
+        elif any(map(will_ask, planned.team_steps)):
+            plan = "a failover plan in which a step asks a person"
         passed = f"for the loss of {began.domain} there is {plan}. Every cluster, zone and database passes the live check"
         outcome = DrillOutcome.FAILED if faults else DrillOutcome.PASSED
         sentence = one_line(faults or passed, SENTENCE_MAX) + not_proven_clause(began)
@@ -189,7 +187,7 @@ class DrillCommands:
                 f"{domain} is not a domain of drill {drill.name}; its domains are {join_abbreviated(drill.domains)}"
             )
         moves, stays = drill_participants(
-            drill, domain, context.policy, context.databases.states(context.now())
+            drill, caller.actor, domain, context.policy, context.databases.states(context.now())
         )
         began = first_entry_for(drill, str(domain), context.policy, context.now().wall, context.journal.head)
         began = replace(began, actor=caller.actor, reason=request.reason, moves=moves, stays=stays)
@@ -222,6 +220,7 @@ class DrillCommands:
             else self.execute(api.PLAN, api.Planning(**_drain_request(began)), planner)
         )
         plan: Plan = from_plain(Plan, answer["plan"])
+        await context.step_templates.refresh(context.policy)
         (outcome,) = (await context.survivability([domain])).outcomes
         unsurvived, refusals = list(readiness.survivability_refusals(outcome, moves)), self._other_drill()
         status, moved = self.status(), moves if plans else [one.application for one in plan.applications]
@@ -245,6 +244,7 @@ class DrillCommands:
         if not refusals:
             refusals += (*failing, *readiness.fleet_state_refusals(context, drill, plan, conditions))
             refusals += (*_plan_refusals(began, plan, answer), *unsurvived, *unmeasured)
+            refusals += readiness.step_refusals(context, began, plan)
             refusals += readiness.release_refusals(context.snapshot(), context.policy, plan)
         return CheckedDrill(began=began, answer=answer, refusals=_first_of_each(refusals))
 
@@ -281,10 +281,8 @@ def _plan_refusals(began: DrillBegan, plan: Plan, answer: api.Data) -> Iterator[
     if not began.moves or (
         plan.is_empty and outcome_of(plan).state is RunState.DONE and not answer["refusals"]
     ):
-        yield Refusal(
-            code="nothing-moves",
-            sentence=f"the drill has nothing to move: none of its applications runs in {began.domain}",
-        )
+        why = "; ".join(began.stays) or f"none of its applications runs in {began.domain}"
+        yield Refusal(code="nothing-moves", sentence=f"the drill has nothing to move: {why}")
         return
     yield from (replace(from_plain(Refusal, one), overridable=False) for one in answer["refusals"])
     if not answer["refusals"] and (outcome := outcome_of(plan)).state is not RunState.DONE:

@@ -21,7 +21,7 @@ from failover.controller.drills.clients import (
 from failover.controller.drills.commands import Execute, drill_request_fields
 from failover.controller.drills.incidents import measure_incidents
 from failover.controller.drills.kept_connections import failures_so_far, measure_kept
-from failover.controller.drills.leftovers import Leftover, leftovers, unreadable_zones
+from failover.controller.drills.leftovers import Leftover, leftovers, unfinished_moves, unreadable_zones
 from failover.controller.drills.readiness import describe_unhealthy
 from failover.controller.drills.service import failing_traffic
 from failover.controller.drills.standby import LOOK_EVERY_S, StandbyDrill
@@ -40,6 +40,7 @@ from failover.execution.drills.next_action import (
     next_drill_action,
 )
 from failover.execution.drills.selection import untested_applications
+from failover.execution.drills.team_steps import describe_unfinished
 from failover.health.detection_model import predicted_detection_s
 from failover.health.suspension_model import reaction_s
 from failover.model import api
@@ -120,9 +121,8 @@ class Conductor:
                 await context.append([(DRILLS, move)])
                 self._next_mono = 0.0
             case AbortDrillRun():
-                reason = record.turned.reason if record.turned else ""
                 await context.append(
-                    [(move.run.id, AbortRequested(actor=record.actor_of_runs, reason=reason))]
+                    [(move.run.id, AbortRequested(actor=record.actor_of_runs, reason=move.reason))]
                 )
             case MeasureDrill():
                 recoveries = tuple(self._recoveries(record, runs[0]))
@@ -139,7 +139,7 @@ class Conductor:
                 )
                 await context.append([(DRILLS, measured)])
             case StartDrillFailback():
-                await self._fail_back(record, self._remaining_changes(runs[0]) if sight.left else [])
+                await self._fail_back(record, runs, self._remaining_changes(runs) if sight.left else [])
             case EndDrill():
                 ended = final_entry(
                     record, runs, requests, move.stranded, measure_kept(context, record, runs)
@@ -176,13 +176,19 @@ class Conductor:
             if one.id not in own
         ]
         warms_up = context.judgement.warm_up is not None
-        away = any(one.run in own for one in context.history.displacements)
-        left = self._remaining_changes(runs[0]) if runs and runs[-1].state.final and not away else []
+        unfinished, staying = unfinished_moves(context, runs), self._staying(runs)
+        away = any(
+            not staying or not staying.issuperset((*one.moved, *one.plan.changed))
+            for one in context.history.displacements
+            if one.run in own
+        )
+        left = self._remaining_changes(runs) if runs and runs[-1].state.final and not away else []
         return DrillSituation(
             now=context.now().wall,
             runs=runs,
             away=away,
             left=join_abbreviated((sentence for _, sentence in left), 3),
+            unfinished="; ".join(describe_unfinished(move, record.began.domain) for move in unfinished),
             paused=context.operator_state.pause is not None,
             measurable=measures and self._is_measurable(record, runs[0]),
             failing=self._describe_failures(record, runs) if record.turned is None else "",
@@ -195,8 +201,18 @@ class Conductor:
             ),
         )
 
-    def _remaining_changes(self, drain: Run) -> list[Leftover]:
-        return [*leftovers(self._context, drain), *unreadable_zones(self._context, drain)]
+    def _staying(self, runs: Sequence[Run]) -> set[str]:
+        """What the drill must not fail back: applications with an unfinished move, their databases, and all beside those."""
+        unfinished = {record.move.application for record in unfinished_moves(self._context, runs)}
+        applications = self._context.policy.applications
+        databases = {own.beside for own in applications if own.name in unfinished and own.beside}
+        beside = (own.name for own in applications if own.beside in databases)
+        return {*unfinished, *beside, *map(part_name, databases)}
+
+    def _remaining_changes(self, runs: Sequence[Run]) -> list[Leftover]:
+        changes = (*leftovers(self._context, runs[0]), *unreadable_zones(self._context, runs[0]))
+        staying = self._staying(runs)
+        return [change for change in changes if change[0] not in staying]
 
     def _failback_blocker(self, runs: Sequence[Run]) -> str:
         """Returns why the drill cannot fail back, or "". For example, the failback would also undo another run's evacuation."""
@@ -211,14 +227,15 @@ class Conductor:
             return f"the failback is refused: {self._refused[1]}"
         return ""
 
-    async def _fail_back(self, record: DrillRecord, left: Sequence[Leftover]) -> None:
+    async def _fail_back(self, record: DrillRecord, runs: Sequence[Run], left: Sequence[Leftover]) -> None:
         """Starts the failback, or a `sync` of the applications in which changes of the drain remain."""
         context = self._context
         known = {
             *(one.name for one in context.policy.applications),
             *(part_name(one.name) for one in context.policy.databases),
         }
-        named = [one for one in record.began.moves if one in known]
+        returning = known - self._staying(runs)
+        named = [one for one in record.began.moves if one in returning]
         fields = {**drill_request_fields(record.began), "kind": RunKind.FAILBACK.value, "applications": named}
         if left:
             names = sorted({name for name, _ in left})

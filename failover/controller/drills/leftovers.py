@@ -4,14 +4,16 @@ A failback can finish without restoring everything. For example, `west` was unre
 address of `east` is still missing from DNS. The drill then starts a `sync` run to clean up.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from failover.controller.state.context import Context
+from failover.execution.drills.team_steps import is_unfinished
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
 from failover.model.journal import Run
 from failover.model.plan import RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import WorkloadRef
+from failover.model.step_ledger import MoveRecord
 from failover.model.steps import ChangeRecordsStep
 from failover.model.text import counted, join_abbreviated
 from failover.planner.clients.delisted import takeover_replicas
@@ -36,6 +38,13 @@ def leftovers(context: Context, drain: Run) -> list[Leftover]:
     ):
         return []
     return [*_missing_dns_values(context, drain), *_extra_replicas(context, drain)]
+
+
+def unfinished_moves(context: Context, runs: Iterable[Run]) -> list[MoveRecord]:
+    """The moves with steps that these runs of a drill began, and that are neither made nor undone."""
+    own = {step.move.id for run in runs for step in run.plan.team_steps}
+    latest = (ledger.latest for ledger in context.history.step_ledgers.values())
+    return [record for record in latest if record and record.move.id in own and is_unfinished(record)]
 
 
 def unreadable_zones(context: Context, drain: Run) -> list[Leftover]:

@@ -7,15 +7,19 @@ from failover.controller.drills.clients import applications_among, sample_max_ag
 from failover.controller.state.context import Context
 from failover.controller.state.name_samples import SAMPLES_KEPT
 from failover.execution.drills.measuring import too_many_failures
+from failover.execution.drills.team_steps import is_unfinished, why_steps_exclude
 from failover.forecast.outcome import LossOutcome
+from failover.forecast.team_steps import step_obstacles, steps_of
 from failover.model.drills import Drill, DrillBegan, DrillMethod
 from failover.model.endpoints import has_endpoint
 from failover.model.ids import ClusterName, VantageName
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.policy import Policy
+from failover.model.policy import Application, Policy
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Snapshot
+from failover.model.step_ledger import NO_STEPS
+from failover.model.team_steps import MoveKind, StepSite
 from failover.model.text import join_abbreviated, short_duration
 from failover.model.verdict import VerdictKind
 from failover.planner.desired.served_release import missed_release
@@ -97,6 +101,35 @@ def release_refusals(snapshot: Snapshot, policy: Policy, drain: Plan) -> Iterato
         for cluster in drain.sources:
             if found := missed_release(fleet, application, cluster):
                 yield Refusal(code="version", sentence=f"the failback would stop: {found}")
+
+
+def step_refusals(context: Context, began: DrillBegan, drain: Plan) -> Iterator[Refusal]:
+    """Refuses a drill that an application's own steps could leave halfway."""
+    for application in applications_among(context.policy, drain.changed):
+        for sentence in _step_troubles(context, began, drain, application) if application.steps else ():
+            yield Refusal(code="steps", sentence=f"application {application.name}: {sentence}")
+
+
+def _step_troubles(
+    context: Context, began: DrillBegan, drain: Plan, application: Application
+) -> Iterator[str]:
+    name, facts = application.name, context.step_facts()
+    if reason := why_steps_exclude(application, began.drill, began.actor):
+        yield f"it would move with the others, but {reason}"
+    latest = context.history.step_ledgers.get(name, NO_STEPS).latest
+    if latest is not None and is_unfinished(latest):
+        yield f"its last move is unfinished (`failover step list {name}`)"
+    steps = steps_of(drain, name)
+    yield from (obstacle.sentence for _, obstacle in step_obstacles(drain, steps, facts))
+    # The failback is not planned yet. Its targets are the drained clusters, and any other cluster may be a source.
+    for step in application.steps:
+        if step.job is None or MoveKind.FAILBACK not in step.during:
+            continue
+        for cluster in application.clusters:
+            if (cluster in drain.sources) is not (step.site is StepSite.SOURCE):
+                yield from filter(
+                    None, [facts.check_of(name, cluster, step.job).describe(step.name, cluster)]
+                )
 
 
 def survivability_refusals(outcome: LossOutcome, moves: Collection[str]) -> Iterator[Refusal]:

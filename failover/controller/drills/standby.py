@@ -15,6 +15,7 @@ from failover.controller.state.starting import is_outside_writer_region
 from failover.execution.drills.fold import DrillRecord
 from failover.execution.drills.next_action import KeepWaiting
 from failover.execution.drills.standby import StandbyLook, are_ready, judge_standby, standby_outcome
+from failover.execution.drills.team_steps import drilled_steps, unrehearsed_steps
 from failover.execution.runs.displaced import landed
 from failover.model.drills import (
     DrilledStandby,
@@ -24,7 +25,7 @@ from failover.model.drills import (
     DrillTurned,
     Requests,
 )
-from failover.model.journal import AbortRequested, Run, RunState
+from failover.model.journal import AbortRequested, Run, RunState, StepState
 from failover.model.policy import WorkloadRef
 
 SCALING_MAX_S = 120.0
@@ -64,8 +65,11 @@ class StandbyDrill:
             return await self._await_stop(record, start)
         if reason := self._interruption(start):
             return DrillTurned(id=self.id, outcome=DrillOutcome.STOPPED, reason=reason)
-        if start.state is RunState.DONE:
+        has_started = all(start.steps[step.id].state is StepState.DONE for step in start.plan.scales)
+        if has_started and start.state.final:
             return await self._check(record, start)
+        if has_started and start.plan.team_steps and start.state is RunState.RUNNING:
+            return KeepWaiting("rehearsing the applications' steps")  # each has a deadline of its own
         if start.state.final or self._seconds_in(("start", _changes([start]))) > SCALING_MAX_S:
             reason = f"the replicas could not be started: {self._trouble(start)}"
             return DrillTurned(id=self.id, outcome=DrillOutcome.FAILED, reason=reason)
@@ -170,7 +174,7 @@ class StandbyDrill:
             reason = record.turned.reason if record.turned else ""
             await context.append([(start.id, AbortRequested(actor=record.actor_of_runs, reason=reason))])
         runs = [start, *(run for run in context.runs.values() if start.id in run.plan.undoes)]
-        outcome, sentence = _result(record)
+        outcome, sentence = _result(record, start)
         stops = not start.state.final or any(start in some for some in context.history.preparations.values())
         left = [why for _, why in leftovers(context, start)]
         if self._outage(start):
@@ -182,14 +186,21 @@ class StandbyDrill:
             if left:
                 outcome, sentence = DrillOutcome.FAILED, f"{sentence}; but {left[0]}"
         ids = tuple(run.id for run in runs)
+        steps = (*drilled_steps([start]), *unrehearsed_steps(record.began.standbys, start, context.policy))
         return DrillEnded(
-            id=self.id, outcome=outcome, sentence=sentence, home=not left, runs=ids, changes=_changes(runs)
+            id=self.id,
+            outcome=outcome,
+            sentence=sentence,
+            home=not left,
+            runs=ids,
+            changes=_changes(runs),
+            steps=steps,
         )
 
 
-def _result(record: DrillRecord) -> tuple[DrillOutcome, str]:
+def _result(record: DrillRecord, start: Run) -> tuple[DrillOutcome, str]:
     if record.measured is not None:
-        return standby_outcome(record.measured.standbys)
+        return standby_outcome(record.measured.standbys, list(drilled_steps([start])))
     assert record.turned is not None
     return record.turned.outcome, record.turned.reason
 

@@ -21,7 +21,7 @@ async def plan_standby_drill(
     await context.observed.refresh_all(context.policy)
     snapshot, actor = context.snapshot(), f"{DRILL_PREFIX}{began.id}"
     start: StandbyStart = await context.ports.compute.run(
-        plan_standby_start, snapshot, context.policy, domain, began.drill.applications
+        plan_standby_start, snapshot, context.policy, domain, began
     )
     plan, guards = check_plan(context, start.plan, snapshot, context.guard_context(), actor)
     began = replace(

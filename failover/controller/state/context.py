@@ -23,11 +23,12 @@ from failover.controller.state.leadership import Leadership
 from failover.controller.state.name_samples import NameSamples
 from failover.controller.state.notices import Notices
 from failover.controller.state.observed import ObservedFleet
-from failover.controller.state.pod_starts import pod_startup_s
+from failover.controller.state.pod_starts import pod_startup_s, step_durations_s
 from failover.controller.state.releases import Releases
 from failover.controller.state.selection import SelectedWorkloads
 from failover.controller.state.services import Services
 from failover.controller.state.steady_clock import SLEW, JumpFreeWallClock
+from failover.controller.state.step_templates import StepTemplates
 from failover.controller.state.store_space import StoreSpace
 from failover.controller.state.traffic import TrafficWatch
 from failover.controller.state.traffic_recorder import TrafficRecorder
@@ -42,6 +43,7 @@ from failover.execution.runs.object_ledger import ObjectLedger
 from failover.execution.runs.reservations import busy_applications, reservations
 from failover.execution.runs.step_gate import StepClearance, may_go
 from failover.forecast import Survivability, batches_of, losses_of, situation_of, survivability
+from failover.forecast.team_steps import StepFacts
 from failover.health import HealthState, after_clock_jump
 from failover.model.backups import BackupState
 from failover.model.baseline_records import Spares
@@ -121,6 +123,7 @@ class Context:
     """Why the pod of an application's own step cannot start or keeps failing, while its Job runs."""
     step_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while a person's decision about a step is journaled, or the step moves to another run."""
+    step_templates: StepTemplates = field(init=False)
     notices: Notices = field(default_factory=Notices)
     name_samples: NameSamples = field(default_factory=NameSamples)
     kept_counts: KeptCounts = field(default_factory=KeptCounts)
@@ -160,6 +163,7 @@ class Context:
         self.started_at = self.ports.clock.now().wall
         self.checks = Checks(lambda: self.ports.clock.now().mono)
         self.services = Services(self)
+        self.step_templates = StepTemplates(self.ports, self.observed)
         self.observed.on_inventory = self.note_demand
         self.observed.select, self.observed.selected_with = self.select_workloads, self._selected_with
         self.observed.once_cron_jobs = lambda name: self.releases.once_cron_jobs(
@@ -530,6 +534,10 @@ class Context:
     def pod_startup_s(self) -> dict[str, float]:
         return pod_startup_s(self.journal.drills.drills, self.history.runs)
 
+    def step_facts(self) -> StepFacts:
+        measured_s = step_durations_s(self.journal.drills.drills, self.history.runs)
+        return StepFacts(templates=self.step_templates.checks, measured_s=measured_s)
+
     async def survivability(
         self,
         domains: Sequence[Domain] = (),
@@ -537,18 +545,22 @@ class Context:
         pairs: bool = False,
         snapshot: Snapshot | None = None,
         policy: Policy | None = None,
+        is_proposed: bool = False,
     ) -> Survivability:
         """Forecasts the loss of each domain, by default under the active policy.
 
         A large fleet's losses go to the `Compute` port in batches, so that the plan for a real loss waits for one batch at most.
         """
-        snapshot, policy = snapshot or self.snapshot(), policy or self.policy
+        snapshot, policy, steps = snapshot or self.snapshot(), policy or self.policy, self.step_facts()
+        if is_proposed:
+            steps = replace(steps, templates=await self.step_templates.under(policy, self.policy))
         forecast = partial(
             survivability,
             situation=situation_of(snapshot, policy, self.guard_context(snapshot.judgement)),
             unlisted=self.observed.workload_lists.unlisted(policy),
             controllers=tuple(self.controllers()),
             pods_s=self.pod_startup_s(),
+            steps=steps,
         )
         losses, results = losses_of(policy, domains, pairs=pairs), list[Survivability]()
         for batch in batches_of(policy, losses):

@@ -1,12 +1,14 @@
-"""Reads from the journal how long each application's replacement replicas last took to become ready."""
+"""Reads from the journal how long each application's replacement replicas last took to become ready, and its own steps to run."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 
 from failover.execution.drills.fold import DrillRecord
+from failover.execution.drills.team_steps import drilled_steps
 from failover.model.journal import Run, StepState
 from failover.model.phase import Phase
 from failover.model.plan import RunKind
+from failover.model.team_steps import StepResult, TeamStep
 
 MOVES_MAX = 20
 
@@ -26,12 +28,26 @@ def pod_startup_s(drills: Iterable[DrillRecord], runs: Sequence[Run]) -> dict[st
     return measured
 
 
+def step_durations_s(drills: Iterable[DrillRecord], runs: Iterable[Run]) -> dict[tuple[str, str], float]:
+    """The seconds of each step's latest successful Job, by application and name. A drill's times outlive its runs."""
+    reports = [(record.began_at, record.ended.steps) for record in drills if record.ended]
+    reports += ((run.opened_at, tuple(drilled_steps([run]))) for run in runs if run.plan.team_steps)
+    return {
+        (step.application, step.name): step.seconds
+        for _, steps in sorted(reports, key=lambda report: report[0])
+        for step in steps
+        if step.result == StepResult.SUCCEEDED and step.seconds is not None
+    }
+
+
 def _capacity_s(run: Run) -> Iterator[tuple[str, float]]:
     """Yields each application's seconds from the first scale-up until all replicas were ready."""
     sent: dict[str, list[datetime]] = {}
     done: dict[str, list[datetime]] = {}
     unfinished = set[str]()
-    for step in (one for one in run.plan.steps if one.phase is Phase.CAPACITY):
+    for step in (
+        one for one in run.plan.steps if one.phase is Phase.CAPACITY and not isinstance(one, TeamStep)
+    ):
         progress = run.steps[step.id]
         if progress.intended_at is not None:
             sent.setdefault(step.application, []).append(progress.intended_at)

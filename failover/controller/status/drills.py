@@ -8,13 +8,14 @@ from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from itertools import takewhile
 
-from failover.controller.drills.leftovers import leftovers
+from failover.controller.drills.leftovers import leftovers, unfinished_moves
 from failover.controller.state.context import Context
 from failover.controller.status.rto_estimates import estimate_rtos
 from failover.execution.drills.ending import missed_objectives
 from failover.execution.drills.fold import DrillHistory, DrillRecord
 from failover.execution.drills.report import drill_summary, result_of
 from failover.execution.drills.selection import next_domain
+from failover.execution.drills.team_steps import finishing_command
 from failover.model.codec import to_plain
 from failover.model.drills import Drill, DrillOutcome, IncidentMeasured, Lag, Recovery
 from failover.model.values import replace
@@ -53,7 +54,10 @@ def _not_failed_back(context: Context) -> Iterator[rows.PlayedDrill]:
     away = {one.run for one in context.history.displacements}
     for record in context.journal.drills.drills:
         runs = record.ended.runs if record.ended is not None and not record.ended.home else ()
-        if away.intersection(runs):
+        if runs and (unfinished := unfinished_moves(context, filter(None, map(context.runs.get, runs)))):
+            commands = [finishing_command(move, record.began.domain) for move in unfinished]
+            yield {**_record_row(record), "to_finish": commands}
+        elif away.intersection(runs):
             yield _record_row(record)
         elif runs and runs[0] in context.runs and (left := leftovers(context, context.runs[runs[0]])):
             yield {**_record_row(record), "to_sync": sorted({name for name, _ in left})}

@@ -32,7 +32,14 @@ class LossOutlook:
         runs = [(run.id, run.state) for run in context.runs.values()][-3:]
         people = context.operator_state
         restraints = (people.pause, people.cordons, context.doubt, context.judgement.freeze is None)
-        return (context.policy.generation, verdicts, runs, context.controllers(), restraints)
+        return (
+            context.policy.generation,
+            verdicts,
+            runs,
+            context.controllers(),
+            restraints,
+            context.step_templates.checks,
+        )
 
     async def run(self) -> None:
         context, computed_at, took_s = self._context, float("-inf"), 0.0

@@ -107,7 +107,7 @@ def _rto_row(allowance: Allowance, found: Survivability) -> dict[str, Any]:
     sentence = (
         f"{name} has an rto objective of {allowance['rto_s']:g} s, but no recovery time is predicted: "
         f"{'it would not recover fully from' if answer is ForecastAnswer.NO else 'it needs a person after'} the loss of {loss}. "
-        f"Detection, pods and the TTL alone take {least_s:g} s"
+        f"The automatic parts alone take {least_s:g} s"
     )
     return {**allowance, "needed_s": None, "least_s": least_s, "sentence": sentence}
 

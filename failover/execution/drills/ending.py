@@ -5,6 +5,7 @@ from datetime import datetime
 
 from failover.execution.drills.fold import DrillRecord
 from failover.execution.drills.keep_alive import summarize_kept
+from failover.execution.drills.team_steps import drilled_steps
 from failover.execution.runs.displaced import landed
 from failover.model.drills import (
     DrillBegan,
@@ -19,6 +20,7 @@ from failover.model.drills import (
 from failover.model.journal import Run, StepState
 from failover.model.kept_connections import KeptRequests
 from failover.model.steps import ChangeRecordsStep, Phase
+from failover.model.team_steps import StepPlace, TeamStep
 from failover.model.text import join_abbreviated
 
 LISTED_MAX = 3
@@ -52,6 +54,7 @@ def final_entry(
         spans=tuple(_phase_spans(record, runs)),
         requests=requests,
         kept=kept,
+        steps=tuple(drilled_steps(runs)),
     )
 
 
@@ -138,7 +141,9 @@ def _phase_spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:
     ends |= {"unfinished": second(drain.closed_at)} if unfinished and drain.closed_at else {}
     for step in (one for one in drain.plan.steps if one.phase not in unfinished):
         waits_for_ttl = step.phase is Phase.DNS_EFFECTIVE and not isinstance(step, ChangeRecordsStep)
-        phase = Phase.RELEASE if waits_for_ttl else step.phase
+        phase: str = Phase.RELEASE if waits_for_ttl else step.phase
+        if isinstance(step, TeamStep) and step.definition.at is not StepPlace.AFTER:
+            phase = f"{step.definition.at}-steps"
         ends[phase] = max(ends.get(phase, 0.0), second(drain.steps[step.id].since))
     moved = [one.seconds for one in (record.measured.recoveries if record.measured else ()) if one.seconds]
     ends |= {"clients-moved": max(moved)} if moved else {}

@@ -7,8 +7,10 @@ from enum import StrEnum
 from failover.execution.drills.fold import DrillHistory, DrillRecord, fold_drills
 from failover.execution.drills.keep_alive import KEEP_ALIVE_ADVICE, summarize_kept
 from failover.execution.drills.standby import unproven_standbys
+from failover.model.codec import later
 from failover.model.drills import (
     DrillBegan,
+    DrilledStep,
     DrillEnded,
     DrillMeasured,
     DrillMethod,
@@ -128,6 +130,7 @@ class DrillReport:
     first_entry: int
     last_entry: int
     hash: str
+    steps: tuple[DrilledStep, ...] = later(())
 
 
 def drill_report(entries: Sequence[JournalEntry], drill: str) -> DrillReport:
@@ -181,6 +184,7 @@ def drill_report(entries: Sequence[JournalEntry], drill: str) -> DrillReport:
         first_entry=record.first_entry,
         last_entry=record.last_entry,
         hash=record.hash,
+        steps=ended.steps if ended else (),
     )
 
 
@@ -353,6 +357,8 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
     if began.drill.how is DrillMethod.STANDBY:
         yield "No clients moved, so outage detection, DNS changes and the recovery time were not tested."
         yield "One replica of a workload does not show that the standby can carry the full load."
+        if ended is not None and ended.steps:
+            yield "A rehearsal shows that a step's Job starts and succeeds, but not that it does its work in a real move."
         return
     if began.drill.how is DrillMethod.PLAN:
         yield (

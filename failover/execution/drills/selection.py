@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterator, Mapping
 from datetime import datetime
 
 from failover.execution.drills.fold import DrillHistory
+from failover.execution.drills.team_steps import why_steps_exclude
 from failover.model.databases import part_name
 from failover.model.drills import Drill, DrillBegan, UntestedApplication
 from failover.model.ids import ApplicationName, DatabaseName, Domain
@@ -37,7 +38,7 @@ def first_entry_for(drill: Drill, domain: str, policy: Policy, at: datetime, hea
 
 
 def drill_participants(
-    drill: Drill, domain: Domain, policy: Policy, databases: Mapping[DatabaseName, DatabaseState]
+    drill: Drill, actor: str, domain: Domain, policy: Policy, databases: Mapping[DatabaseName, DatabaseState]
 ) -> tuple[tuple[ApplicationName, ...], tuple[str, ...]]:
     """The applications and databases that the drill moves, and messages about those that stay in the domain."""
     inside = {one.name for one in policy.fleet.clusters_in(domain)}
@@ -53,7 +54,14 @@ def drill_participants(
                     + f", and {join_abbreviated(beside)} stayed with the database, as the policy's `beside` setting requires"
                     * bool(beside)
                 )
-    moves = [one.name for one in asked if one.name not in held and inside.intersection(one.clusters)]
+    moves = []
+    for application in asked:
+        if application.name in held or inside.isdisjoint(application.clusters):
+            continue
+        if reason := why_steps_exclude(application, drill, actor):
+            stays.append(f"{application.name} stayed, because {reason}")
+        else:
+            moves.append(application.name)
     return (*moves, *map(part_name, drill.databases)), tuple(stays)
 
 
@@ -67,6 +75,8 @@ def untested_applications(
             continue
         if began.drill.applications and application.name not in began.drill.applications:
             reason = "the drill's `applications` do not list it"
+        elif excluded := why_steps_exclude(application, began.drill, began.actor):
+            reason = excluded
         elif application.beside and application.name not in began.moves:
             reason = (
                 f"it stayed beside database {application.beside}, which the drill's `databases` do not list"

@@ -2,10 +2,12 @@
 
 from collections.abc import Iterator, Sequence
 
+from failover.execution.drills.team_steps import describe_failure
 from failover.model.checks import CheckFinding, ServiceState
-from failover.model.drills import DrilledStandby, DrillOutcome, UnprovenApplication
+from failover.model.drills import DrilledStandby, DrilledStep, DrillOutcome, UnprovenApplication
 from failover.model.inventory import VOLUMES_PENDING, WaitCause, WaitingReplicas, WorkloadState
-from failover.model.text import join_abbreviated
+from failover.model.team_steps import StepResult
+from failover.model.text import counted, join_abbreviated
 from failover.model.values import replace, value_type
 from failover.planner.moves.stuck import waiting_reason
 
@@ -80,20 +82,26 @@ def _has_not_run(waiting: WaitingReplicas) -> bool:
     return unplaced or waiting.reason in NO_CONTAINER or waiting.reason == VOLUMES_PENDING
 
 
-def standby_outcome(results: Sequence[DrilledStandby]) -> tuple[DrillOutcome, str]:
-    """A drill passes if it found no fault, and at least one standby ran."""
-    if faults := [f"{one.title}: {fault}" for one in results for fault in one.faults]:
+def standby_outcome(
+    results: Sequence[DrilledStandby], steps: Sequence[DrilledStep] = ()
+) -> tuple[DrillOutcome, str]:
+    """A drill passes if it found no fault, every rehearsed step succeeded, and at least one standby or step ran."""
+    faults = [f"{one.title}: {fault}" for one in results for fault in one.faults]
+    faults += (describe_failure(step) for step in steps if step.result != StepResult.SUCCEEDED)
+    if faults:
         return DrillOutcome.FAILED, _first_few(faults)
     gaps = _first_few(
         [f"{one.title} is not proven: {', and '.join(one.gaps[:LISTED_MAX])}" for one in results if one.gaps]
     )
-    if not (ran := [one for one in results if one.ran]):
+    ran = [one for one in results if one.ran]
+    if not ran and not steps:
         return DrillOutcome.FAILED, gaps
     groups = {
         "started and passed the check": [one.title for one in ran if not one.gaps],
         "started": [one.title for one in ran if one.gaps],
     }
     said = [f"{join_abbreviated(titles, LISTED_MAX)} {what}" for what, titles in groups.items() if titles]
+    said += [f"{counted(len(steps), 'step')} succeeded in the rehearsal"] * bool(steps)
     return DrillOutcome.PASSED, "; ".join(filter(None, (*said, gaps)))
 
 

@@ -14,7 +14,7 @@ from failover.execution.drills.report import (
     PassWithoutMove,
     PastDrillOrIncident,
 )
-from failover.model.drills import DrillOutcome, Requests
+from failover.model.drills import DrilledStep, DrillOutcome, Requests
 from failover.model.kept_connections import KeptRequests
 from failover.model.text import counted
 
@@ -22,6 +22,8 @@ OBJECTIVES = {"rto": "time until served elsewhere", "rpo": "replication lag"}
 PHASES = {
     "decide": "plan and checks",
     "shed": "capacity freed",
+    "before-steps": "own steps before the move",
+    "promote-steps": "own steps of the promotion",
     "capacity": "replicas ready elsewhere",
     "database": "database switched over",
     "dns-change": "DNS records changed",
@@ -42,6 +44,10 @@ def duration(seconds: float | None) -> str:
     minutes, tenths = divmod(round(seconds * 10), 600)
     parts = (f"{minutes} min" * bool(minutes), f"{tenths / 10:g} s" * bool(tenths or not minutes))
     return " ".join(filter(None, parts))
+
+
+def step_duration(step: DrilledStep) -> str:
+    return "-" if step.seconds is None else duration(step.seconds)
 
 
 def promised(one: ObjectiveResult) -> str:

@@ -1,0 +1,58 @@
+"""Checks, for `validate --live`, that a cluster could run the Jobs of its applications' own steps. Changes nothing."""
+
+from collections.abc import Collection
+
+from failover.forecast.team_steps import TemplateCheck, runs_after_loss
+from failover.model.errors import TargetError
+from failover.model.ids import ClusterName
+from failover.model.inventory import PermissionProblem
+from failover.model.objects import Manifests
+from failover.model.policy import Application, Policy
+from failover.model.ports import Cluster
+from failover.model.team_steps import JobTemplate
+from failover.policy.step_document import cron_job_of
+
+
+async def check_steps(
+    policy: Policy, name: ClusterName, cluster: Cluster, manifests: Collection[Manifests] = ()
+) -> list[PermissionProblem]:
+    """An obstacle is a problem if a failover to this cluster needs the step, and otherwise a warning."""
+    problems = []
+    for application in policy.applications:
+        templates = dict.fromkeys(step.job for step in application.steps if step.job)
+        for template in templates if name in application.clusters else ():
+            problems += await _check_template(application, template, name, cluster, manifests)
+    return problems
+
+
+async def _check_template(
+    application: Application,
+    template: JobTemplate,
+    name: ClusterName,
+    cluster: Cluster,
+    manifests: Collection[Manifests],
+) -> list[PermissionProblem]:
+    check, state = TemplateCheck(), None
+    try:
+        check = TemplateCheck(obstacle=await cluster.step_obstacle(application.name, template))
+        state = await cluster.read_step_template(template)
+    except TargetError as error:
+        check = TemplateCheck(obstacle=check.obstacle, unread=str(error).removeprefix(f"{name}: "))
+    deployed = (wanted.ref for own in manifests if name in own.clusters for wanted in own.objects)
+    awaits_deploy = state is not None and not state.exists and cron_job_of(template) in deployed
+    problems = [
+        PermissionProblem(
+            target=name,
+            sentence=f"application {application.name}: {sentence}" + "; a deploy creates it" * awaits_deploy,
+            warning=awaits_deploy or not runs_after_loss(step),
+        )
+        for step in application.steps
+        if step.job == template and (sentence := check.describe(step.name, name))
+    ]
+    if state is not None and state.exists and not state.suspended:
+        sentence = (
+            f"application {application.name}: CronJob {template} is a step's template, but is not suspended, so it "
+            "also runs on its schedule. Set `suspend: true`"
+        )
+        problems.append(PermissionProblem(target=name, sentence=sentence, warning=True))
+    return problems
