@@ -131,6 +131,14 @@ def test_join_grants_what_a_step_needs_and_the_fence_refuses_a_former_leader(own
     asyncio.run(create_as_two_leaders(owner))
     assert owner.types("kubectl --context east -n cache get jobs -o name") == "job.batch/flush-1\n"
 
+    unsuspend = json.dumps({"spec": {"suspend": False}})
+    owner.types(f"kubectl --context east -n cache patch cronjob flush -p '{unsuspend}'")
+    told = " ".join(owner.types("failover validate --live || true").split())
+    assert mentions(told, "east ... CronJob cache/flush ... `suspend: true`")
+    owner.types("kubectl --context east -n cache delete cronjob flush")
+    told = " ".join(owner.types("failover validate --live", ends=exits.ERROR).split())
+    assert mentions(told, "step flush ... east ... CronJob cache/flush does not exist")
+
     assert may(owner, "create jobs -n cache")
     write_application(owner, "shop", workloads=workloads)
     owner.types("failover join east")

@@ -1,5 +1,6 @@
 """An application's own steps in drills. The programs that ran, the store and the zone are the witnesses."""
 
+import asyncio
 from dataclasses import replace
 from typing import Any
 
@@ -7,6 +8,7 @@ import pytest
 
 from failover.cli import render
 from failover.cli.views.drills import show_drill
+from failover.dashboard.pages import drill_page
 from failover.model.drills import Drill, DrillMethod, DrillOutcome
 from failover.model.ids import ApplicationName
 from failover.model.policy import DataProbe, Policy
@@ -14,6 +16,8 @@ from failover.model.team_steps import JobTemplate, StepDefinition
 from tests.controller.test_drill_evidence import report
 from tests.controller.test_drills import end, held_away, records, say
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH
+from tests.support.drill_journals import MARKUP
+from tests.support.policies import WEB
 from tests.team_steps.stage import (
     CANNOT_START,
     FAILS,
@@ -87,7 +91,7 @@ def test_an_application_with_a_promotion_stays_unless_it_is_listed() -> None:
         assert NORTH not in fleet.published(LEDGER_NAME)
         assert (await end(fleet))[0] is DrillOutcome.PASSED
         assert not fleet.jobs()
-        (untested,) = records(fleet)[-1].began.not_tested
+        (untested,) = records(fleet)[-1].not_tested
         assert (untested.application, "promote" in untested.reason) == ("shop", True)
 
     play(story, drilled(REGION, FENCE, PROMOTE, FOLLOW))
@@ -105,48 +109,87 @@ def test_a_missing_template_refuses_the_drill(cluster: str) -> None:
     play(story, drilled(REGION, LOCK))
 
 
-def test_a_step_that_fails_before_the_move_fails_the_drill_which_cleans_up_and_returns() -> None:
+@pytest.mark.parametrize("failing", [LOCK, FENCE], ids=["lock", "fence"])
+def test_a_step_that_fails_before_the_promotion_fails_the_drill_which_cleans_up_and_returns(
+    failing: StepDefinition,
+) -> None:
     async def story(fleet: StepFleet) -> None:
-        fleet.results["lock"] = FAILS
+        fleet.results[failing.name] = FAILS
         outcome, sentence = await run_drill(fleet)
         assert outcome is DrillOutcome.FAILED
-        assert all(words in sentence for words in ("step lock", FAILS.cause))
+        assert all(words in sentence for words in (f"step {failing.name}", FAILS.cause))
         await fleet.until_idle()
         assert is_home(fleet)
-        assert fleet.order() == ["lock@south-1", "unlock@south-1"]
+        assert [job.name for job in fleet.ran] == [failing.name, "unlock"]
         assert not fleet.pages()
 
-    play(story, drilled(REGION, LOCK, UNLOCK))
+    play(story, drilled(LISTED, failing, PROMOTE, UNLOCK))
+
+
+async def follow_the_page(fleet: StepFleet) -> None:
+    """Retries each step that waits, and types the first command of the drill's page, until nothing pages."""
+    for _ in range(4):
+        if waiting := fleet.waiting():
+            await fleet.decide("retry", waiting[0][1].name)
+        elif page := fleet.conditions().get("drill-away"):
+            _, kind, domain, *flags = page.commands[0].split()
+            await fleet.begin(kind, domain, applications=flags[1:])
+        await fleet.until(
+            lambda: fleet.waiting() or all(run.state.final for run in fleet.runs()), seconds=120, step=1
+        )
+        await fleet.clock.sleep(12)
+    assert not fleet.pages()
 
 
 @pytest.mark.parametrize("name", ["promote", "follow"])
-@pytest.mark.parametrize("during", ["drain", "failback"])
-def test_a_half_changed_primary_pages_and_the_offered_commands_repair_it(name: str, during: str) -> None:
+def test_a_drain_that_fails_halfway_returns_the_others_and_pages_with_commands_that_work(name: str) -> None:
     async def story(fleet: StepFleet) -> None:
-        if during == "failback":
-            await held_away(fleet)
         fleet.results[name] = FAILS
-        outcome, sentence = await (end(fleet) if during == "failback" else run_drill(fleet))
+        outcome, sentence = await run_drill(fleet)
         assert (outcome, f"step {name}" in sentence) == (DrillOutcome.FAILED, True)
-        assert fleet.published(LEDGER_NAME) == list(CLUSTERS), "the other application returns"
-        assert fleet.order()[-1].startswith(name), "nothing is promoted after the failure"
-        await fleet.clock.sleep(30)
+        await fleet.clock.sleep(5)
+        assert (fleet.published(LEDGER_NAME), fleet.ran[-1].name) == (list(CLUSTERS), name)
         assert "drill-away" in fleet.pages()
-
         del fleet.results[name]
-        for _ in range(4):
-            for _, waiting in fleet.waiting():
-                await fleet.decide("retry", waiting.name)
-            await fleet.until_idle()
-            if page := fleet.conditions().get("drill-away"):
-                _, kind, domain, *_ = page.commands[0].split()
-                print(page.commands)
-                await fleet.begin(kind, domain)
-                await fleet.clock.sleep(30)
+        await follow_the_page(fleet)
         assert is_home(fleet)
-        assert not fleet.pages()
 
     play(story, drilled(LISTED, FENCE, PROMOTE, FOLLOW))
+
+
+@pytest.mark.parametrize("name", ["promote", "follow"])
+@pytest.mark.parametrize("is_aborted", [False, True])
+def test_a_step_that_fails_in_the_failback_holds_only_its_application(name: str, *, is_aborted: bool) -> None:
+    async def story(fleet: StepFleet) -> None:
+        await held_away(fleet)
+        await fleet.until(lambda: len(fleet.ran) == 3, seconds=30)
+        fleet.results[name] = FAILS
+        await fleet.until_waiting(name)
+        await fleet.clock.sleep(40)
+        ((run, _),) = fleet.waiting()
+        assert (run.applications, fleet.published(LEDGER_NAME)) == (("shop",), list(CLUSTERS))
+        del fleet.results[name]
+        if is_aborted:
+            await fleet.say("abort", run=run.id)
+            await end(fleet)
+        await follow_the_page(fleet)
+        outcome, sentence = await end(fleet)
+        assert (outcome, f"step {name}" in sentence) == (DrillOutcome.FAILED, True)
+        assert is_home(fleet)
+
+    play(story, drilled(LISTED, FENCE, PROMOTE, FOLLOW))
+
+
+def test_a_stopped_drill_first_runs_the_step_that_its_failback_needs() -> None:
+    async def story(fleet: StepFleet) -> None:
+        await say(fleet, "drill-run")
+        await fleet.until(fleet.jobs, seconds=120, step=0.2)
+        await say(fleet, "drill-stop", reason="enough")
+        assert (await end(fleet))[0] is DrillOutcome.STOPPED
+        assert (fleet.published(), fleet.order()) == ([NORTH], ["flush@north-1"])
+
+    flush = step("flush", "after", site="source", ifLost="later", during=["drain"])
+    play(story, drilled(replace(LISTED, applications=LISTED.applications[:1]), flush))
 
 
 def test_a_drill_that_is_stopped_during_a_promotion_finishes_it_before_it_returns() -> None:
@@ -180,11 +223,26 @@ def test_a_persons_drill_waits_for_the_answer_to_a_question() -> None:
 
 def test_a_scheduled_drill_leaves_out_an_application_that_would_ask() -> None:
     async def story(fleet: StepFleet) -> None:
-        await fleet.until(lambda: records(fleet), seconds=700, step=5)
+        assert fleet.controller is not None
+        calendar = asyncio.ensure_future(fleet.controller.calendar.run())
+        await fleet.until(lambda: records(fleet), seconds=70, step=1)
+        calendar.cancel()
         assert (await end(fleet))[0] is DrillOutcome.PASSED
         assert records(fleet)[0].began.moves == ("ledger",)
 
-    play(story, drilled(replace(REGION, cron="*/10 * * * *"), ASKS))
+    play(story, drilled(replace(REGION, cron="1 * * * *"), ASKS))
+
+
+def test_a_plan_drill_accepts_a_question_but_no_missing_template() -> None:
+    async def story(fleet: StepFleet) -> None:
+        answer = await say(fleet, "drill-run")
+        assert (answer["outcome"], "asks a person" in answer["sentence"]) == ("passed", True), answer
+        fleet.clusters[SOUTH].step_jobs.uninstall(JobTemplate(namespace="shop", name="promote"))
+        answer = await say(fleet, "drill-run")
+        assert (answer["outcome"], "shop/promote" in answer["sentence"]) == ("failed", True), answer
+        assert not fleet.jobs()
+
+    play(story, drilled(replace(REGION, how=DrillMethod.PLAN), PROMOTE))
 
 
 # -- standby drills --------------------------------------------------------------------------------------------------------
@@ -202,6 +260,8 @@ def test_a_standby_drill_rehearses_the_marked_steps_and_promotes_nothing() -> No
             ("warm", "succeeded"),
             ("lock", "not rehearsed"),
         ]
+        assert fleet.controller is not None
+        assert not fleet.controller.context.step_facts().measured_s, "the forecast keeps the timeouts"
 
         fleet.ran.clear()
         await fleet.fail_over()
@@ -211,23 +271,39 @@ def test_a_standby_drill_rehearses_the_marked_steps_and_promotes_nothing() -> No
     play(story, drilled(STANDBY, *REHEARSED))
 
 
-@pytest.mark.parametrize("fault", ["fails", "hangs", "missing"])
+@pytest.mark.parametrize("fault", ["fails", "hangs", "missing", "deleted"])
 def test_a_failed_rehearsal_fails_the_drill_and_pages_nobody(fault: str) -> None:
     async def story(fleet: StepFleet) -> None:
         if fault == "missing":
             fleet.clusters[SOUTH].step_jobs.uninstall(JobTemplate(namespace="shop", name="promote"))
         fleet.results["promote"] = FAILS if fault == "fails" else CANNOT_START
         await say(fleet, "drill-run")
-        while records(fleet)[-1].ended is None:
-            assert not fleet.pages()
-            await fleet.clock.sleep(2)
+        if fault == "deleted":
+            await fleet.until(lambda: fleet.ran, seconds=30)
+            fleet.clusters[SOUTH].step_jobs.delete(fleet.jobs()[0])
+        await fleet.until(lambda: records(fleet)[-1].ended or fleet.pages(), seconds=300, step=2)
+        assert not fleet.pages()
         outcome, sentence = await end(fleet)
-        cause = {"fails": FAILS.cause, "hangs": CANNOT_START.cause, "missing": "shop/promote"}[fault]
+        cause = {"fails": FAILS.cause, "hangs": CANNOT_START.cause, "missing": "shop/promote"}.get(fault, "not seen")
         assert outcome is DrillOutcome.FAILED
         assert all(words in sentence for words in ("step promote", cause)), sentence
         await fleet.clock.sleep(30)
         assert (fleet.published(), fleet.wanted(), fleet.pages()) == ([NORTH], [6, 0, 0], set())
         assert fleet.conditions().keys() <= {"drill-failed", "step-unready"}
+
+    play(story, drilled(STANDBY, *REHEARSED))
+
+
+def test_a_programs_message_stays_text_in_the_report(capsys: pytest.CaptureFixture[str]) -> None:
+    async def story(fleet: StepFleet) -> None:
+        fleet.results["warm"] = replace(FAILS, message=MARKUP)
+        await run_drill(fleet)
+        made = await report(fleet)
+        capsys.readouterr()
+        show_drill(made, render.Format.TABLE)
+        screen, section = capsys.readouterr().out, drill_page(made).split('id="steps"')[1]
+        assert ("<script>alert" in screen, "\x1b" in screen) == (True, False)
+        assert ("&lt;script&gt;alert" in section, "<script>alert" in section) == (True, False)
 
     play(story, drilled(STANDBY, *REHEARSED))
 
@@ -255,7 +331,7 @@ def test_a_real_loss_does_not_wait_for_a_rehearsal_or_take_it_for_the_promotion(
         await fleet.until_published(SOUTH)
         assert [job.environment["FAILOVER_REHEARSAL"] for job in fleet.ran] == ["true", "false"]
         assert (await end(fleet))[0] is DrillOutcome.STOPPED
-        assert fleet.wanted()[:2] == [6, 6] or fleet.wanted()[0] == 6
+        assert fleet.replicas(WEB)[SOUTH] == (6, 6)
 
     play(story, drilled(STANDBY, step("promote", "promote", rehearse=True, timeout="20m")))
 

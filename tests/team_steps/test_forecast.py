@@ -1,13 +1,14 @@
 """What `survivability`, `status` and `validate --live` say about an application's own steps before any move needs them."""
 
+import asyncio
 from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from failover.controller.diagnostics.step_checks import check_steps
-from failover.controller.state.step_templates import CHECK_EVERY_S, RECHECK_S
-from failover.model.errors import TargetError
+from failover.controller.state.step_templates import ANSWER_TIMEOUT_S, CHECK_EVERY_S, CHECKS_AT_ONCE, RECHECK_S
+from failover.model.errors import Unavailable
 from failover.model.ids import ApplicationName, ClusterName, DomainKind
 from failover.model.team_steps import JobTemplate
 from tests.support.database_fleet import NORTH, SOUTH
@@ -29,10 +30,10 @@ async def survivability(fleet: StepFleet, domain: str = "region/north") -> dict[
 def hide_templates(fleet: StepFleet, cluster: ClusterName) -> None:
     """The cluster answers everything but the questions about templates."""
 
-    async def unanswered(application: ApplicationName, template: JobTemplate) -> str:
-        raise TargetError("HTTP 503", target=cluster)
+    def unanswered(template: JobTemplate) -> str:
+        raise Unavailable("HTTP 503", target=cluster)
 
-    fleet.clusters[cluster].step_obstacle = unanswered  # type: ignore[method-assign]
+    fleet.clusters[cluster].step_jobs.obstacle = unanswered  # type: ignore[method-assign]
 
 
 @pytest.mark.parametrize("lacks", ["CronJob shop/lock", "create jobs.batch"])
@@ -61,13 +62,27 @@ def test_a_template_that_cannot_be_read_is_unknown_and_a_known_obstacle_stays() 
         assert (shop_in(result)["answer"], result["holds"], result["broken"]) == ("unknown", False, [])
         assert "503" in shop_in(result)["why"]
 
-        del fleet.clusters[SOUTH].step_obstacle
+        del fleet.clusters[SOUTH].step_jobs.obstacle
         fleet.clusters[SOUTH].step_jobs.uninstall(LOCK_TEMPLATE)
         assert shop_in(await survivability(fleet))["answer"] == "no"
         hide_templates(fleet, SOUTH)
         assert shop_in(await survivability(fleet))["answer"] == "no"
 
     play(story, with_steps(LOCK, survives=DomainKind.REGION))
+
+
+def test_a_cluster_that_hangs_delays_the_forecast_only_once() -> None:
+    async def never_answers(application: ApplicationName, template: JobTemplate) -> str:
+        return await asyncio.Future[str]()
+
+    async def story(fleet: StepFleet) -> None:
+        assert fleet.controller is not None
+        fleet.controller.ports.clusters[SOUTH].step_obstacle = never_answers  # type: ignore[method-assign]
+        began = fleet.clock.now().mono
+        assert shop_in(await survivability(fleet))["answer"] == "unknown"
+        assert fleet.clock.now().mono - began < 2 * ANSWER_TIMEOUT_S
+
+    play(story, with_steps(*(step(f"part-{number}", "before") for number in range(3 * CHECKS_AT_ONCE))))
 
 
 def test_a_step_that_the_failover_can_do_without_changes_no_answer() -> None:
@@ -170,7 +185,8 @@ def test_a_proposed_policy_cannot_look_into_other_namespaces() -> None:
 def test_the_live_check_names_missing_unread_and_unsuspended_templates() -> None:
     async def story(fleet: StepFleet) -> None:
         async def problems() -> list[tuple[bool, str]]:
-            checked = await check_steps(fleet.policy, SOUTH, fleet.clusters[SOUTH])
+            assert fleet.controller is not None
+            checked = await check_steps(fleet.policy, SOUTH, fleet.controller.ports.clusters[SOUTH])
             return [(problem.warning, problem.sentence) for problem in checked]
 
         assert await problems() == []

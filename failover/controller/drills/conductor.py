@@ -41,6 +41,7 @@ from failover.execution.drills.next_action import (
 )
 from failover.execution.drills.selection import untested_applications
 from failover.execution.drills.team_steps import describe_unfinished
+from failover.execution.runs.step_gate import steps_awaiting_person
 from failover.health.detection_model import predicted_detection_s
 from failover.health.suspension_model import reaction_s
 from failover.model import api
@@ -121,8 +122,9 @@ class Conductor:
                 await context.append([(DRILLS, move)])
                 self._next_mono = 0.0
             case AbortDrillRun():
+                reason = record.turned.reason if record.turned else ""
                 await context.append(
-                    [(move.run.id, AbortRequested(actor=record.actor_of_runs, reason=move.reason))]
+                    [(move.run.id, AbortRequested(actor=record.actor_of_runs, reason=reason))]
                 )
             case MeasureDrill():
                 recoveries = tuple(self._recoveries(record, runs[0]))
@@ -174,6 +176,7 @@ class Conductor:
             f"waiting for run {one.id}, which has priority"
             for one in context.runs_under_way()
             if one.id not in own
+            if one.plan.run_kind is not RunKind.OWED_STEPS or not steps_awaiting_person(one)
         ]
         warms_up = context.judgement.warm_up is not None
         unfinished, staying = unfinished_moves(context, runs), self._staying(runs)
@@ -188,7 +191,7 @@ class Conductor:
             runs=runs,
             away=away,
             left=join_abbreviated((sentence for _, sentence in left), 3),
-            unfinished="; ".join(describe_unfinished(move, record.began.domain) for move in unfinished),
+            unfinished="; ".join(map(describe_unfinished, unfinished)),
             paused=context.operator_state.pause is not None,
             measurable=measures and self._is_measurable(record, runs[0]),
             failing=self._describe_failures(record, runs) if record.turned is None else "",

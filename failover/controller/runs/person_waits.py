@@ -10,6 +10,7 @@ from failover.execution.guards.permits import recovered_source_refusals
 from failover.execution.runs.run_splits import split_events, waiting_parts
 from failover.execution.runs.step_gate import steps_awaiting_person
 from failover.model.journal import Run
+from failover.model.plan import RunKind
 
 
 async def tend_waiting_run(context: Context, run: Run, workers_rest: Callable[[], Awaitable[None]]) -> bool:
@@ -19,8 +20,8 @@ async def tend_waiting_run(context: Context, run: Run, workers_rest: Callable[[]
     """
     if not run.plan.team_steps or not steps_awaiting_person(run):
         return False
-    # A drill follows one run, and ends it if it takes too long.
-    if waiting_parts(run) and not is_drill(run.actor):
+    # A drill follows its first run alone, and ends it if a step fails.
+    if waiting_parts(run) and (not is_drill(run.actor) or run.plan.run_kind is RunKind.FAILBACK):
         await workers_rest()
         async with context.step_lock:
             await _split(context, context.runs[run.id])

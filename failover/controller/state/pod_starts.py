@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 
 from failover.execution.drills.fold import DrillRecord
-from failover.execution.drills.team_steps import drilled_steps
+from failover.execution.drills.team_steps import REHEARSAL, drilled_steps
 from failover.model.journal import Run, StepState
 from failover.model.phase import Phase
 from failover.model.plan import RunKind
@@ -29,14 +29,17 @@ def pod_startup_s(drills: Iterable[DrillRecord], runs: Sequence[Run]) -> dict[st
 
 
 def step_durations_s(drills: Iterable[DrillRecord], runs: Iterable[Run]) -> dict[tuple[str, str], float]:
-    """The seconds of each step's latest successful Job, by application and name. A drill's times outlive its runs."""
+    """The seconds of each step's latest successful Job, by application and name. A drill's times outlive its runs.
+
+    A rehearsal does not count, because it skips the step's work.
+    """
     reports = [(record.began_at, record.ended.steps) for record in drills if record.ended]
     reports += ((run.opened_at, tuple(drilled_steps([run]))) for run in runs if run.plan.team_steps)
     return {
         (step.application, step.name): step.seconds
         for _, steps in sorted(reports, key=lambda report: report[0])
         for step in steps
-        if step.result == StepResult.SUCCEEDED and step.seconds is not None
+        if step.result == StepResult.SUCCEEDED and step.seconds is not None and step.during != REHEARSAL
     }
 
 

@@ -17,6 +17,7 @@ CHECK_EVERY_S, RECHECK_S = 120.0, 15.0
 ANSWER_TIMEOUT_S = 10.0
 CHECKS_AT_ONCE = 4
 """In each cluster."""
+TIMED_OUT = TemplateCheck(unread="the cluster did not answer in time")
 
 
 def template_places(policy: Policy) -> Iterator[TemplatePlace]:
@@ -71,6 +72,8 @@ class StepTemplates:
         async def ask_in_turn(cluster: ClusterName, waiting: Iterator[TemplatePlace]) -> None:
             for place in waiting:
                 answers[place] = await self._ask_cluster(cluster, place)
+                if answers[place] is TIMED_OUT:  # each further question would take as long
+                    answers.update(dict.fromkeys(waiting, TIMED_OUT))
 
         by_cluster = groupby(sorted(places, key=lambda place: place[1]), key=lambda place: place[1])
         queues = {cluster: iter(list(own)) for cluster, own in by_cluster}
@@ -88,6 +91,6 @@ class StepTemplates:
             async with asyncio.timeout(ANSWER_TIMEOUT_S):
                 return TemplateCheck(obstacle=await port.step_obstacle(application, template))
         except TimeoutError:
-            return TemplateCheck(unread="no answer in time")
+            return TIMED_OUT
         except TargetError as error:
             return TemplateCheck(unread=str(error).removeprefix(f"{cluster}: "))

@@ -9,12 +9,10 @@ from datetime import datetime, timedelta
 from typing import TypeAlias
 
 from failover.execution.drills.fold import DrillRecord
-from failover.execution.drills.team_steps import is_promoting, step_failure, step_question
+from failover.execution.drills.team_steps import must_finish, step_failure, step_question
 from failover.execution.guards.admission import SCHEDULE_PREFIX
 from failover.execution.runs.outcome import outcome_of
-from failover.execution.runs.step_gate import is_superseded, steps_awaiting_person
-from failover.execution.runs.team_step_gate import OVER, is_held
-from failover.model.databases import is_database_part
+from failover.execution.runs.step_gate import is_superseded
 from failover.model.drills import DrillOutcome, DrillTurned
 from failover.model.journal import Run, RunState
 from failover.model.values import value_type
@@ -61,7 +59,6 @@ class KeepWaiting:
 @dataclass(frozen=True, slots=True)
 class AbortDrillRun:
     run: Run
-    reason: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,11 +94,8 @@ def next_drill_action(record: DrillRecord, sight: DrillSituation) -> DrillAction
             f"the drill is paused until you run `failover resume`{'; then it fails back' * bool(record.turned)}"
         )
     if not last.state.final:
-        if record.turned is not None and last.abort is None:
-            if last is drain and not is_promoting(drain):
-                return AbortDrillRun(drain, record.turned.reason)
-            if last is not drain and (stuck := _why_failback_is_stuck(record, last)):
-                return AbortDrillRun(last, stuck)
+        if last is drain and record.turned is not None and last.abort is None and not must_finish(drain):
+            return AbortDrillRun(drain)
         return KeepWaiting(step_question(last) or f"run {last.id} is {last.state}")
     if (
         last is drain
@@ -117,23 +111,6 @@ def next_drill_action(record: DrillRecord, sight: DrillSituation) -> DrillAction
     return KeepWaiting(sight.first) if sight.first else StartDrillFailback()
 
 
-def _unwanted_question(record: DrillRecord, run: Run) -> str:
-    """A scheduled drill leaves out the steps that always ask. A source that stops answering may still cause a question."""
-    return step_question(run) if record.began.actor.startswith(SCHEDULE_PREFIX) else ""
-
-
-def _why_failback_is_stuck(record: DrillRecord, failback: Run) -> str:
-    """Why only a person could finish the failback, once all other applications have returned; else ""."""
-    waiting = steps_awaiting_person(failback)
-    stuck = {step.application for step in waiting}
-    for step in failback.plan.steps:
-        is_other = step.application not in stuck and not is_database_part(step.application)
-        if is_other and failback.steps[step.id].state not in OVER:
-            return ""
-    has_failed = any(is_held(failback, step) for step in waiting)
-    return step_failure(failback) if has_failed else _unwanted_question(record, failback)
-
-
 def _early_stop(record: DrillRecord, sight: DrillSituation) -> DrillTurned | None:
     def turned(outcome: DrillOutcome, reason: str) -> DrillTurned:
         return DrillTurned(id=record.id, outcome=outcome, reason=reason)
@@ -142,10 +119,11 @@ def _early_stop(record: DrillRecord, sight: DrillSituation) -> DrillTurned | Non
         return turned(DrillOutcome.STOPPED, "the controller stopped before the drill's drain began")
     drain, homeward = sight.runs[0], len(sight.runs) > 1
     where = "during the failback, " * homeward
-    if failure := step_failure(sight.runs[-1]):
+    if failure := next(filter(None, map(step_failure, sight.runs)), ""):
         return turned(DrillOutcome.FAILED, where + failure)
-    if question := _unwanted_question(record, sight.runs[-1]):
-        return turned(DrillOutcome.STOPPED, f"{where}{question} A scheduled drill waits for no person")
+    # A scheduled drill leaves out the steps that always ask. A source that stops answering may still cause a question.
+    if record.began.actor.startswith(SCHEDULE_PREFIX) and (question := step_question(drain)):
+        return turned(DrillOutcome.STOPPED, f"a scheduled drill waits for no answer, but {question}")
     if sight.failing:
         return turned(DrillOutcome.FAILED if homeward else DrillOutcome.STOPPED, where + sight.failing)
     if drain.abort is not None:
@@ -193,7 +171,7 @@ def _reason_to_give_up(failbacks: tuple[Run, ...]) -> str:
     """
     tried = [one for one in failbacks if not is_superseded(one)]
     if tried and tried[-1].abort is not None:
-        return step_failure(tried[-1]) or f"{tried[-1].abort.actor} aborted the drill's failback"
+        return f"{tried[-1].abort.actor} aborted the drill's failback"
     if len(tried) < FAILBACKS_MAX:
         return ""
     return (

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator
 
 from failover.execution.guards.admission import SCHEDULE_PREFIX
 from failover.execution.runs.next_command import command_line
+from failover.execution.runs.step_decisions import has_changed_dns
 from failover.execution.runs.step_gate import steps_awaiting_person
 from failover.execution.runs.team_step_gate import OVER, failed_by_itself, has_begun
 from failover.model.drills import Drill, DrilledStandby, DrilledStep
@@ -47,12 +48,16 @@ def step_question(run: Run) -> str:
     return next((f"step {step.name} of {step.application} asks: {step.question}" for step in asking), "")
 
 
-def is_promoting(run: Run) -> bool:
-    """Whether an application is changing its primary cluster, and will finish by itself. An abort would leave it halfway."""
+def must_finish(run: Run) -> bool:
+    """Whether an application is changing its primary, or has steps that its failback needs, and will finish by itself.
+
+    An abort would leave it halfway.
+    """
     begun = {
         step.application
         for step in run.plan.team_steps
-        if step.definition.at is StepPlace.PROMOTE and has_begun(run, step)
+        if (step.definition.at is StepPlace.PROMOTE and has_begun(run, step))
+        or (step.definition.owed_if_lost and has_changed_dns(run, step.application))
     }
     begun -= {step.application for step in steps_awaiting_person(run)}
     return any(
@@ -69,9 +74,8 @@ def is_unfinished(record: MoveRecord) -> bool:
 
 def _must_go_on(record: MoveRecord) -> bool:
     has_changed_primary = record.move.promotes and record.moved_clients
-    return record.is_half_made or (
-        has_changed_primary and not all(step.is_over for step in record.steps.values())
-    )
+    has_dropped_steps = any(not step.is_over and step not in record.owed for step in record.steps.values())
+    return record.is_half_made or (has_changed_primary and has_dropped_steps)
 
 
 def finishing_command(record: MoveRecord, domain: str) -> str:
@@ -83,7 +87,7 @@ def finishing_command(record: MoveRecord, domain: str) -> str:
     return command_line(kind, domain, [move.application])
 
 
-def describe_unfinished(record: MoveRecord, domain: str) -> str:
+def describe_unfinished(record: MoveRecord) -> str:
     move = record.move
     if record.is_half_made:
         state = (
@@ -92,7 +96,7 @@ def describe_unfinished(record: MoveRecord, domain: str) -> str:
     else:
         missing = next(step.step for step in record.steps.values() if not step.is_over)
         state = f"step {missing.name} of {move.application} has yet to succeed in {missing.cluster}"
-    return f"the {move.during} is unfinished: {state}; continue with `{finishing_command(record, domain)}`"
+    return f"the {move.during} was left unfinished: {state}"
 
 
 # -- for the report --------------------------------------------------------------------------------------------------------

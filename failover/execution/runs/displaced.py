@@ -18,6 +18,7 @@ from failover.model.policy import Fleet
 from failover.model.records import RecordSet
 from failover.model.snapshot import Displacement
 from failover.model.steps import ChangeRecordsStep, ScaleStep, WaitReadyStep
+from failover.model.team_steps import TeamStep
 from failover.model.values import replace, value_type
 
 DISPLACING_RUN_KINDS = (RunKind.EVACUATION, RunKind.STEERING, RunKind.DRAIN)
@@ -359,9 +360,11 @@ def landed(run: Run, step: StepId) -> bool:
 
 
 def _still_in_effect(run: Run, returned_since: Collection[ApplicationName]) -> Plan:
-    """The plan with only the steps that landed, without the applications that have returned."""
+    """The plan with only the steps that landed, without the applications that have returned. No failback undoes a team step."""
     steps = tuple(
-        step for step in run.plan.steps if landed(run, step.id) and step.application not in returned_since
+        step
+        for step in run.plan.steps
+        if landed(run, step.id) and step.application not in returned_since and not isinstance(step, TeamStep)
     )
     parts = tuple(part for part in run.plan.applications if part.application not in returned_since)
     if any(part.database for part in parts):  # the record of its writer says where a database returns
