@@ -284,7 +284,9 @@ def test_a_failed_rehearsal_fails_the_drill_and_pages_nobody(fault: str) -> None
         await fleet.until(lambda: records(fleet)[-1].ended or fleet.pages(), seconds=300, step=2)
         assert not fleet.pages()
         outcome, sentence = await end(fleet)
-        cause = {"fails": FAILS.cause, "hangs": CANNOT_START.cause, "missing": "shop/promote"}.get(fault, "not seen")
+        cause = {"fails": FAILS.cause, "hangs": CANNOT_START.cause, "missing": "shop/promote"}.get(
+            fault, "not seen"
+        )
         assert outcome is DrillOutcome.FAILED
         assert all(words in sentence for words in ("step promote", cause)), sentence
         await fleet.clock.sleep(30)

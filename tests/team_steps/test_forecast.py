@@ -7,7 +7,12 @@ from typing import Any
 import pytest
 
 from failover.controller.diagnostics.step_checks import check_steps
-from failover.controller.state.step_templates import ANSWER_TIMEOUT_S, CHECK_EVERY_S, CHECKS_AT_ONCE, RECHECK_S
+from failover.controller.state.step_templates import (
+    ANSWER_TIMEOUT_S,
+    CHECK_EVERY_S,
+    CHECKS_AT_ONCE,
+    RECHECK_S,
+)
 from failover.model.errors import Unavailable
 from failover.model.ids import ApplicationName, ClusterName, DomainKind
 from failover.model.team_steps import JobTemplate
