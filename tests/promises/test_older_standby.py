@@ -40,6 +40,7 @@ OF_LEFT_OUT_APPLICATIONS = {"DrillMeasured.not_tested"} | {
 OF_STEPS = (
     *("TeamStep.", "StepDefinition.", "JobTemplate.", "StepMove.", "StepJobChange."),
     *("StepDecided.", "StepDone.team_result", "RunNarrowed.", "RunOpened.carried"),
+    *("DrilledStep.", "DrillEnded.steps"),
     *("Run.", "StepProgress.", "PhaseTime."),  # the value of `carried`
 )
 """The beginnings of the fields that only an application's own steps put into the journal."""
