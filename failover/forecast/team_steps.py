@@ -1,4 +1,4 @@
-"""Reads an application's own steps in a dry run: which will ask a person, which cannot run, and how long clients wait for them."""
+"""Reads an application's own steps in a dry run: which ask a person, which cannot run, and how long they take."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -56,7 +56,7 @@ class StepFacts:
         return self.templates.get((application, cluster, template), UNCHECKED_TEMPLATE)
 
     def before_dns(self, application: str, steps: Iterable[StepDefinition]) -> tuple[StepDuration, ...]:
-        """The durations of those Jobs for which DNS waits. A step that is listed twice runs twice, one after the other."""
+        """The durations of those Jobs for which DNS waits. A step that is listed twice runs twice."""
         durations = []
         for step, count in Counter(steps).items():
             if step.job is not None and step.at is not StepPlace.AFTER:

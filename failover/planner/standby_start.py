@@ -132,7 +132,7 @@ def _rehearsal(
     began: DrillBegan,
     scales: Sequence[ScaleStep],
 ) -> list[Step]:
-    """The steps with `rehearse`, in the order of a failover to this standby. As there, only `after` steps wait for ready pods."""
+    """The steps with `rehearse`, in the order of a failover. As there, only `after` steps wait for ready pods."""
     move = StepMove(
         id=began.id,
         application=application.name,

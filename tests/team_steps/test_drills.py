@@ -59,7 +59,7 @@ def is_home(fleet: StepFleet) -> bool:
     return (clients, fleet.wanted(), fleet.writable) == (([NORTH], list(CLUSTERS)), [6, 0, 0], {NORTH})
 
 
-# -- drills that move clients ----------------------------------------------------------------------------------------------
+# -- drills that move clients ------------------------------------------------------------------------------------------
 
 
 def test_a_drill_runs_the_steps_of_both_moves_and_reports_them(capsys: pytest.CaptureFixture[str]) -> None:
@@ -245,7 +245,7 @@ def test_a_plan_drill_accepts_a_question_but_no_missing_template() -> None:
     play(story, drilled(replace(REGION, how=DrillMethod.PLAN), PROMOTE))
 
 
-# -- standby drills --------------------------------------------------------------------------------------------------------
+# -- standby drills ----------------------------------------------------------------------------------------------------
 
 
 def test_a_standby_drill_rehearses_the_marked_steps_and_promotes_nothing() -> None:

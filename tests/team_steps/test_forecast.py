@@ -1,4 +1,4 @@
-"""What `survivability`, `status` and `validate --live` say about an application's own steps before any move needs them."""
+"""What `survivability`, `status` and `validate --live` say about an application's own steps before a move."""
 
 import asyncio
 from dataclasses import replace

@@ -163,7 +163,10 @@ class DrillCommands:
         planned: Plan = from_plain(Plan, found.answer["plan"])
         plan = "a complete plan"
         if any(one.code in MANUAL_MOVE_CODES for one in outcome_of(planned).missing):
-            plan = "a failover plan that needs a person to move a database writer, a CronJob or a workload with `writers: single`"
+            plan = (
+                "a failover plan that needs a person to move a database writer, a CronJob or a workload with "
+                "`writers: single`"
+            )
         elif any(map(will_ask, planned.team_steps)):
             plan = "a failover plan in which a step asks a person"
         passed = f"for the loss of {began.domain} there is {plan}. Every cluster, zone and database passes the live check"

@@ -205,7 +205,7 @@ class Conductor:
         )
 
     def _staying(self, runs: Sequence[Run]) -> set[str]:
-        """What the drill must not fail back: applications with an unfinished move, their databases, and all beside those."""
+        """What must not fail back: applications with an unfinished move, their databases, and all beside those."""
         unfinished = {record.move.application for record in unfinished_moves(self._context, runs)}
         applications = self._context.policy.applications
         databases = {own.beside for own in applications if own.name in unfinished and own.beside}

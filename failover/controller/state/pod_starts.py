@@ -1,4 +1,4 @@
-"""Reads from the journal how long each application's replacement replicas last took to become ready, and its own steps to run."""
+"""Reads from the journal how long each application's replacement replicas and its own steps last took."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime

@@ -56,7 +56,7 @@ class StepTemplates:
         self._due_mono = {place: at for place, at in self._due_mono.items() if place in checks}
 
     async def under(self, proposed: Policy, active: Policy) -> Mapping[TemplatePlace, TemplateCheck]:
-        """The checks for a proposed policy. A viewer may send one, so only namespaces that are in use already are asked."""
+        """The checks for a proposed policy. A viewer may send one, so only namespaces in use are asked."""
         in_use = {(cluster, template.namespace) for _, cluster, template in template_places(active)}
         for application in active.applications:
             for entry in application.entries:

@@ -35,7 +35,7 @@ class DrillSituation:
     * `barred`: failback is not allowed.
     * `first`: another run has priority.
     * `left`: the failback did not undo all changes of the drain.
-    * `unfinished`: a move with steps is neither made nor undone. `away` and `left` omit its application, which must not fail back.
+    * `unfinished`: a move with steps is neither made nor undone. `away` and `left` omit its application.
     """
 
     now: datetime

@@ -358,7 +358,7 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
         yield "No clients moved, so outage detection, DNS changes and the recovery time were not tested."
         yield "One replica of a workload does not show that the standby can carry the full load."
         if ended is not None and ended.steps:
-            yield "A rehearsal shows that a step's Job starts and succeeds, but not that it does its work in a real move."
+            yield "A rehearsal shows that a step's Job can run, but not that it does its work in a real move."
         return
     if began.drill.how is DrillMethod.PLAN:
         yield (

@@ -1,4 +1,4 @@
-"""The applications' own steps in a drill: who takes part, when a move must not be cut short, and what the report lists."""
+"""Steps in a drill: which applications take part, when a move must not be cut short, and what the report lists."""
 
 from collections.abc import Iterable, Iterator
 
@@ -33,7 +33,7 @@ def why_steps_exclude(application: Application, drill: Drill, actor: str) -> str
     return ""
 
 
-# -- while the drill runs --------------------------------------------------------------------------------------------------
+# -- while the drill runs ----------------------------------------------------------------------------------------------
 
 
 def step_failure(run: Run) -> str:
@@ -68,7 +68,7 @@ def must_finish(run: Run) -> bool:
 
 
 def is_unfinished(record: MoveRecord) -> bool:
-    """Whether a failback is unsafe or would not undo the move. For example, the old primary may not follow the new one yet."""
+    """Whether a failback is unsafe or would not undo the move. For example, the old primary is no replica yet."""
     return _must_go_on(record) or bool(record.owed)
 
 
@@ -99,7 +99,7 @@ def describe_unfinished(record: MoveRecord) -> str:
     return f"the {move.during} was left unfinished: {state}"
 
 
-# -- for the report --------------------------------------------------------------------------------------------------------
+# -- for the report ----------------------------------------------------------------------------------------------------
 
 
 def drilled_steps(runs: Iterable[Run]) -> Iterator[DrilledStep]:

@@ -360,7 +360,10 @@ def landed(run: Run, step: StepId) -> bool:
 
 
 def _still_in_effect(run: Run, returned_since: Collection[ApplicationName]) -> Plan:
-    """The plan with only the steps that landed, without the applications that have returned. No failback undoes a team step."""
+    """The plan with only the steps that landed, without the applications that have returned.
+
+    No failback undoes the Job of an application's own step.
+    """
     steps = tuple(
         step
         for step in run.plan.steps
