@@ -79,8 +79,8 @@ class Scopes:
         if (run := self._runs.get(subject)) is not None:
             # A run of pending steps has a part such as `steps/shop/east` in place of its application.
             stepping = (step["application"] for step in self._steps.values() if step["run"] == subject)
-            names = dict.fromkeys(stepping if run["run_kind"] == "owed-steps" else run["applications"])
-            return replace(self.of_domain(run["domain"]), applications=tuple(names))
+            moved = dict.fromkeys(stepping if run["run_kind"] == "owed-steps" else run["applications"])
+            return replace(self.of_domain(run["domain"]), applications=tuple(moved))
         if (step := self._steps.get(subject)) is not None:
             run = self._runs.get(step["run"])
             place = self.of_domain(run["domain"] if run else f"cluster/{step['cluster']}")
