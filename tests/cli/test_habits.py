@@ -64,7 +64,6 @@ def state(tmp_path_factory: pytest.TempPathFactory) -> Path:
     drill |= {"last": None, "last_played": None, "last_success_at": None, "unplayed": 0}
     status["drills"] = {"schedule": [drill], "under_way": None, "holds_away": "", "incident": None}
     status["drills"] |= {key: [] for key in ("stranded", "recent", "promises", "too_short")}
-    status["steps"] = [{"name": "prepare", "commands": []}, {"name": "promote", "commands": ["a decision"]}]
     a_status(folder, json.dumps(status))
     return folder
 
@@ -74,8 +73,6 @@ def state(tmp_path_factory: pytest.TempPathFactory) -> Path:
     [
         ("evacuate region/", ["region/north", "region/south", "region/west"]),
         ("status sh", ["shop"]),
-        ("step retry sh", ["shop"]),
-        ("step retry shop pr", ["promote"]),
         ("drain north -a s", ["shop"]),
         ("approve ", [RUN, "region/south"]),
         ("runbook region-l", ["region-lost"]),

@@ -240,6 +240,10 @@ def test_clients_fail(reader: Reader) -> None:
     reader.follow("runbooks/clients-fail.md")
 
 
+def test_steps(reader: Reader) -> None:
+    reader.follow("runbooks/steps.md")
+
+
 def test_differences(reader: Reader) -> None:
     reader.follow("runbooks/differences.md")
 

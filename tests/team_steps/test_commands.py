@@ -1,6 +1,9 @@
 """`failover step` as a person types it, in a lab: from a laptop, and without a controller."""
 
 import json
+import os
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,6 +12,8 @@ import yaml
 
 from failover.cli import exit_codes
 from failover.model import api
+from tests.cli.running import failover
+from tests.cli.test_habits import COMPLETION
 from tests.remote.laptops import Laptop, ask
 from tests.support.shop import Shop
 
@@ -31,12 +36,35 @@ def shop(tmp_path: Path) -> Iterator[Shop]:
         made.lab.stop()
 
 
+def on_terminal(shop: Shop, line: str, answer: str) -> tuple[int, str]:
+    """The exit code and messages of a command whose question a person answers."""
+    keyboard, terminal = os.openpty()
+    try:
+        os.write(keyboard, f"{answer}\n".encode())
+        command = [sys.executable, "-m", "failover", *line.split()]
+        done = subprocess.run(
+            command,
+            env=shop.environment,
+            stdin=terminal,
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=False,
+        )
+    finally:
+        os.close(keyboard)
+        os.close(terminal)
+    return done.returncode, done.stderr
+
+
 def test_a_person_decides_each_step_that_waits(shop: Shop, tmp_path: Path) -> None:
     laptop = Laptop(shop.lab.folder / "lab-admin.config", tmp_path / "laptop")
     shown = laptop.run("drain north --application ledger --yes", exit_codes.PARTIAL)
     assert "Is support told?\n  `failover step confirm ledger ask --reason TEXT`" in shown
     assert "stays open" in shown
     assert "$ failover step skip ledger ask --reason TEXT" in laptop.run("step list ledger")
+    completed = failover("step", "skip", "ledger", "", state=shop.lab.state, module=COMPLETION)
+    assert completed.stdout.split() == ["ask", ":4"], "only the step that waits"
 
     for line, code, answer in (
         ("step list leger", exit_codes.USAGE, "did you mean 'ledger'"),
@@ -48,8 +76,14 @@ def test_a_person_decides_each_step_that_waits(shop: Shop, tmp_path: Path) -> No
     ):
         assert answer in laptop.run(line, code)
 
-    shown = laptop.run("step confirm ledger ask --reason told", exit_codes.PARTIAL)
-    assert "CronJob ledger/warm does not exist" in shown
+    code, shown = on_terminal(shop, "step skip ledger ask --reason unsure", "no")
+    assert (code != exit_codes.DONE, "Is support told?" in shown, "is skipped" in shown) == (
+        True,
+        True,
+        False,
+    )
+    code, shown = on_terminal(shop, "step confirm ledger ask --reason told", "ask")
+    assert (code, "CronJob ledger/warm does not exist" in shown) == (exit_codes.PARTIAL, True), shown
 
     # The retry fails too, so a request that took effect twice would make a third attempt.
     retry = {"application": "ledger", "step": "warm", "decision": "retry", "reason": "once"}
