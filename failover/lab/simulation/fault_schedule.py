@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from .databases.schedule import database_faults
 from .faults import FAULTS
 from .faults.registry import drawn_faults, faults_of
+from .faults.team_steps import step_faults
 from .fleet import DEPLOYS_EVERY, PLAIN_SEEDS, shape_of
 
 FAULT_PHASE_S = 170.0
@@ -57,12 +58,13 @@ def schedule_of(
     occurs in some seed. `phase`: long simulations have several, each with its own faults.
     """
     dice = random.Random(f"schedule/{seed}" + (f"/{phase}" if phase else ""))  # noqa: S311 - reproducible, not secret
-    if shape_of(seed).database:
+    if (shape := shape_of(seed)).database or shape.steps:
+        own_faults = step_faults if shape.steps else database_faults
         drawn = (
             ScheduledFault(
                 number=number, fault=name, at=at, seconds=seconds, lasts=lasts, dice=f"{seed}/{phase}"
             )
-            for number, (name, at, seconds, lasts) in enumerate(database_faults(dice, seed + phase, only))
+            for number, (name, at, seconds, lasts) in enumerate(own_faults(dice, seed + phase, only))
         )
         return _finalize_schedule(list(drawn), seed, phase, one_may_last=not only)
     names = drawn_faults()
@@ -93,7 +95,7 @@ def schedule_of(
 def thinned(seed: int, count: int) -> tuple[ScheduledFault, ...]:
     """The seed's loss, and `count` - 1 of its other faults, each of another kind. Fewer if the seed has too few kinds."""
     schedule = schedule_of(seed)
-    loss_number = 0 if shape_of(seed).database else FAULTS_MAX
+    loss_number = 0 if shape_of(seed).database or shape_of(seed).steps else FAULTS_MAX
     dice = random.Random(f"thin/{seed}")  # noqa: S311 - reproducible, not secret
     shuffled = dice.sample(schedule, len(schedule))
     by_kind = {planned.fault: planned for planned in shuffled if planned.number != loss_number}

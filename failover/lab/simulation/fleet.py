@@ -81,6 +81,7 @@ class Shape:
     * `trait`: one of `TRAITS`, or none.
     * `database`: the applications use a database.
     * `drilled`: the policy has a drill, which people start and stop.
+    * `steps`: `shop` has steps of its own.
     * `behaviour`: how the applications behave under load. The name does not show it.
     """
 
@@ -98,6 +99,7 @@ class Shape:
     trait: str = ""
     database: bool = False
     drilled: bool = False
+    steps: bool = False
     behaviour: Behaviour = PLAIN_BEHAVIOUR
 
     def with_limits(self, *, share: float, short: bool) -> "Shape":
@@ -201,6 +203,12 @@ SHAPES |= {one.name: one for quiet in WITH_DATABASE for one in (quiet, quiet.wit
 DRILL_SEEDS = range(8_000_001, 9_000_000)
 """These seeds run drills under the ordinary faults. A tenth of them also have a database, with database faults."""
 SHAPES |= {one.name: one for one in map(Shape.with_drills, list(SHAPES.values()))}
+STEP_SEEDS = range(7_000_001, 8_000_000)
+"""In these seeds `shop` has steps of its own, which have their own faults."""
+WITH_STEPS = tuple(
+    replace(size, name=f"{size.name}-steps", steps=True) for size in (SMALL, INSTALLED, FEW_VANTAGES)
+)
+SHAPES |= {shape.name: shape for quiet in WITH_STEPS for shape in (quiet, quiet.with_notifiers())}
 PAGER, CHAT = "pager", "chat"
 NOTIFIERS = (
     Notifier(name=CHAT, type=NotifierType.SLACK, severities=()),
@@ -249,6 +257,10 @@ TIMING = Timing(
 
 def shape_of(seed: int) -> Shape:
     """Choose the fleet of a seed."""
+    if seed in STEP_SEEDS:
+        # An adaptive application cannot have a promotion, so few are adaptive.
+        behaviour = replace(draw_behaviour(seed), adaptive=() if seed % 4 else ("shop",))
+        return replace(_maybe_add_notifiers(seed, WITH_STEPS[seed % len(WITH_STEPS)]), behaviour=behaviour)
     shape = _undrilled_shape(seed).with_drills() if seed in DRILL_SEEDS else _undrilled_shape(seed)
     return replace(shape, behaviour=draw_behaviour(seed)) if seed > PLAIN_SEEDS else shape
 

@@ -51,6 +51,7 @@ from .oracles.pages import wait_for_receivers
 from .simulated_operators import (
     deploy_first_version,
     fail_back_regions,
+    keep_answering_steps,
     keep_pushing,
     maybe_rebalance,
     rebalance_after_manual_scaling,
@@ -289,6 +290,8 @@ async def _play_phases(
         world.background_tasks.append(
             asyncio.ensure_future(keep_drilling(world, dice, since + fault_phase_s))
         )
+    if world.steps is not None:
+        world.background_tasks.append(asyncio.ensure_future(keep_answering_steps(world, result.seed)))
     world.backups[:] = [world.disk.copy()]
     lasting[:] = await _play_phase(world, result, result.schedule, since=since, fault_phase_s=fault_phase_s)
     phase = 0

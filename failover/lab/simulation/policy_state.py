@@ -11,6 +11,7 @@ from failover.model.policy import Policy
 from .databases.policy import with_database
 from .fleet import Shape, add_timetable, build_policy, with_drill
 from .steered_name import draw_steered_name
+from .team_steps import with_steps
 
 
 class PolicyState:
@@ -20,6 +21,7 @@ class PolicyState:
         policy = build_policy(dice, shape)
         self.policy: Policy = with_database(policy, seed) if shape.database else policy
         self.policy = with_drill(self.policy, seed) if shape.drilled else self.policy
+        self.policy = with_steps(self.policy, seed) if shape.steps else self.policy
         self.steered = draw_steered_name(seed, shape, self.policy) if shape.steered else None
         """The DNS name whose routing records another tool owns; None if the fleet has none."""
         if self.steered is not None:

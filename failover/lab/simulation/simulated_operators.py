@@ -5,11 +5,14 @@ runbook.
 from random import Random
 
 from failover.controller.state.context import Context
+from failover.execution.runs.step_gate import steps_awaiting_person
 from failover.model.journal import Run, RunState
+from failover.model.step_ledger import NO_STEPS
 
 from .fleet import BATCH, WEB
 from .manifest_folder import SHOP
 from .simulated_ports import RIVAL_WRITER
+from .team_steps import ALLOWED, DONE, RETRIED
 from .world import PACE, SimulatedWorld
 
 TRY_EVERY_S = 5.0
@@ -22,6 +25,9 @@ REBALANCE_SHARE = 0.1
 UNEVEN_SHARE = 0.2
 FIRST_DEPLOYS_MAX = 2
 """The second deploy should find nothing left to change."""
+ANSWER_EVERY_S = (3.0, 25.0)
+QUESTION_ANSWERS = ("confirm",) * 9 + ("skip",)
+FAILURE_ANSWERS = ("retry", "retry", "confirm", "skip")
 
 
 async def keep_pushing(world: SimulatedWorld) -> None:
@@ -138,6 +144,32 @@ async def answer_waiting_runs(world: SimulatedWorld) -> None:
             await world.command("abort", run=run, reason="not now")
     if waiting:
         await world.clock.sleep(PACE.reconsider_s + 2 * PACE.tick_s)
+
+
+async def keep_answering_steps(world: SimulatedWorld, seed: int) -> None:
+    """Decide each step that waits for a person, sooner or later, and undo the promotion of a move that has ended half-made."""
+    dice, steps = Random(f"answers/{seed}"), world.steps  # noqa: S311 - reproducible, not secret
+    assert steps is not None
+    while True:
+        await world.clock.sleep(dice.uniform(*ANSWER_EVERY_S))
+        if (context := _context(world)) is None:
+            continue
+        waiting = [step for run in context.open_runs() for step in steps_awaiting_person(run)]
+        move = context.history.step_ledgers.get(SHOP, NO_STEPS).latest
+        if waiting:
+            step = waiting[0]
+            decision = dice.choice(QUESTION_ANSWERS if step.question else FAILURE_ANSWERS)
+            what = RETRIED if decision == "retry" else ALLOWED if step.question and decision == "confirm" else DONE
+            fact = steps.record(what, step.name, step.cluster)
+        elif move and move.is_half_made and move.promotion and not context.open_runs():
+            step, decision = move.promotion.step, "skip"
+            fact = steps.record(DONE, step.name, step.move.sources[0])
+        else:
+            continue
+        asked = {"application": SHOP, "step": step.name, "cluster": step.cluster, "decision": decision}
+        answer = await world.command("step", **asked, reason="looked into it")
+        if answer.get("refused") or answer.get("error") == "no controller answers":
+            steps.facts.remove(fact)
 
 
 def _approving_command(context: Context, run: Run) -> str:

@@ -51,6 +51,7 @@ from .policy_state import PolicyState
 from .request_faults import BEHIND_INGRESS, LATE_FACTOR, RequestFault, RequestFaults
 from .simulated_receivers import failing_receivers
 from .simulated_targets import SimCluster, SimZone
+from .team_steps import SimSteps
 from .vantages import VantageState
 
 LATENCY_S = 0.02
@@ -119,6 +120,7 @@ class TrueState(PolicyState):
         self.folder = ManifestFolder(clusters=tuple(self.clusters), seed=seed) if shape.deploys else None
         """The manifests of `shop`; None in a fleet without deploys."""
         self.database = database_of(self.policy, self.clock, self.dead, self.clusters)
+        self.steps = SimSteps(self.policy, self.clock, self.dead, self.clusters) if shape.steps else None
         self.parts = PARTS if shape.parts else (WEB,) if self.database and self.database.beside else ()
         """The workloads that a cluster needs to serve `shop`. Empty if `shop` is one workload in every cluster."""
         self._heartbeat_number, self.trait = 0, shape.trait

@@ -17,6 +17,7 @@ from . import (
     policies,
     requests,
     routing_records,
+    team_steps,
     vantages,
     workloads,
 )
@@ -38,6 +39,7 @@ __all__ = [
     "policies",
     "requests",
     "routing_records",
+    "team_steps",
     "vantages",
     "workloads",
 ]

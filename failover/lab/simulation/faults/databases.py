@@ -218,12 +218,19 @@ def match_nth_move_event(number: int) -> Callable[[trace.Event], bool]:
 
 def act_during_next_move(world: SimulatedWorld, act: Callable[[], Undo | None]) -> Undo:
     """Call `act` at a random point of the writer's next move, and undo its effect when the fault ends."""
-    matches, undos = match_nth_move_event(world.random.randrange(POINTS_MAX // 2)), list[Undo | None]()
+    return act_at(world, match_nth_move_event(world.random.randrange(POINTS_MAX // 2)), lambda _: act())
+
+
+def act_at(
+    world: SimulatedWorld, matches: Callable[[trace.Event], bool], act: Callable[[trace.Event], Undo | None]
+) -> Undo:
+    """Call `act` just after the next matching event, and undo its effect when the fault ends."""
+    undos: list[Undo | None] = []
 
     def watch(event: trace.Event) -> None:
         if not undos and matches(event):
             undos.append(None)
-            asyncio.get_running_loop().call_soon(lambda: undos.append(act()))
+            asyncio.get_running_loop().call_soon(lambda: undos.append(act(event)))
 
     def undo() -> None:
         world.watchers.remove(watch)

@@ -29,6 +29,7 @@ from .planned import PLANNED
 from .preparation import PREPARATION
 from .results import RESULTS
 from .routing_records import ROUTING_RECORD_ORACLES
+from .team_steps import TEAM_STEPS
 from .timetable import TimetableIsKept
 from .together import TOGETHER
 from .true_pages import TRUE_PAGES, PagesAreTrue
@@ -57,6 +58,7 @@ ORACLES: tuple[type[Oracle], ...] = (
     OffersWork,
     TimetableIsKept,
     DrillsEndAtHome,
+    *TEAM_STEPS,
 )
 
 DATABASE_ORACLES: tuple[type[Oracle], ...] = (

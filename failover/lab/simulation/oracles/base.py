@@ -7,7 +7,8 @@ entry written before a change is sent. `holder` is the name of a controller proc
 
 from collections import defaultdict, deque
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from copy import deepcopy
+from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from failover.execution.guards.admission import is_automatic
@@ -16,7 +17,7 @@ from failover.lab.simulation.findings import Violation
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.changes import DatabaseChange, EffectResult, RecordsChange
 from failover.model.ids import ClusterName
-from failover.model.journal import EffectRecorded, IntentRecorded, RunOpened, RunWidened
+from failover.model.journal import EffectRecorded, IntentRecorded, RunNarrowed, RunOpened, RunWidened
 from failover.model.observation import Outcome, Signal
 from failover.model.plan import Plan, RunKind
 from failover.model.steps import Step
@@ -38,6 +39,12 @@ RECOVERY_DELAY_S = 1.0
 def found_after_crash(event: trace.Event) -> bool:
     """True if the event is a journal entry from before a crash, found after it."""
     return isinstance(event, trace.Journaled) and event.late_s > RECOVERY_DELAY_S
+
+
+def continues_a_run(event: trace.Event) -> bool:
+    """True if the event opens a run for an application that waits for a person. That decides nothing new."""
+    entry = event.entry.entry if isinstance(event, trace.Journaled) else None
+    return isinstance(entry, RunOpened) and entry.carried is not None
 
 
 UNPLANNED = (RunKind.EVACUATION, RunKind.STEERING)
@@ -231,7 +238,12 @@ class Runs:
             return
         entry = event.entry.entry
         run = event.entry.run
-        if isinstance(entry, RunOpened):
+        if isinstance(entry, RunNarrowed) and run in self.by_id:
+            self.by_id[entry.rest] = replace(deepcopy(self.by_id[run]), id=entry.rest)
+            self.by_id[run].plan = entry.plan
+        elif isinstance(entry, RunOpened) and run in self.by_id and entry.carried is not None:
+            self.by_id[run].plan = entry.plan
+        elif isinstance(entry, RunOpened):
             self.by_id[run] = TrackedRun(
                 id=run,
                 plan=entry.plan,
@@ -258,6 +270,8 @@ class Runs:
 
     def decision(self, event: trace.Event) -> TrackedRun | None:
         """The run that this event opens or widens; `decided` holds its new sources."""
+        if continues_a_run(event):
+            return None
         if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, RunOpened | RunWidened):
             return self.by_id.get(event.entry.run)
         return None
