@@ -11,7 +11,7 @@ from typing import Any
 from failover.execution.runs.step_gate import steps_awaiting_person
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.journal import Run
+from failover.model.journal import IntentRecorded, Run
 from failover.model.policy import Application, PlacementRule, Policy, Workload, WorkloadRef
 from failover.model.records import RecordSet, RecordType
 from failover.model.team_steps import JobStage, StepDefinition, StepJobState, TeamStep
@@ -177,7 +177,7 @@ class StepFleet(DatabaseFleet):
 
 
 def play(story: Callable[[StepFleet], Awaitable[None]], policy: Policy) -> None:
-    """Plays a story in virtual time. No defect of the controller may go unnoticed, and no Job's name is used twice."""
+    """Plays a story in virtual time. No defect of the controller may go unnoticed, and no name of a Job or an intent is used twice."""
 
     async def whole() -> None:
         fleet = StepFleet(policy)
@@ -189,5 +189,9 @@ def play(story: Callable[[StepFleet], Awaitable[None]], policy: Policy) -> None:
             await fleet.stop()
         assert not [line for line in fleet.log.lines if " defect " in line]
         assert len(set(fleet.jobs())) == len(fleet.jobs())
+        intents = [
+            line.entry.intent.id for line in fleet.disk.journal if isinstance(line.entry, IntentRecorded)
+        ]
+        assert len(set(intents)) == len(intents)
 
     run_virtual(whole())

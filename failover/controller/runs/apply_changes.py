@@ -68,8 +68,10 @@ def compose_intent(context: Context, run: Run, step: StepId, change: Change) -> 
     assert epoch is not None
     progress = run.steps.get(step)
     attempt = (progress.attempts if progress else 0) + 1
+    # A retry counts its intents from 1 again, so the Job's name keeps their IDs apart.
+    job = f"{change.name}/" if isinstance(change, StepJobChange) else ""
     return Intent(
-        id=IntentId(f"{run.id}/{step}/{attempt}-e{int(epoch)}"),
+        id=IntentId(f"{run.id}/{step}/{job}{attempt}-e{int(epoch)}"),
         run=run.id,
         step=step,
         attempt=attempt,
