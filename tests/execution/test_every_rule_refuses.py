@@ -31,8 +31,11 @@ from failover.model.plan import Plan, RunKind
 from failover.model.policy import Writers
 from failover.model.reasons import Refusal
 from failover.model.records import FenceRecord, RecordChange, RecordSet, RecordType
+from failover.model.step_ledger import MoveRecord, StepLedger, StepLedgers, StepRecord
 from failover.model.steps import ChangeRecordsStep, ObjectStep, Phase, ScaleStep
+from failover.model.team_steps import MoveKind, StepMove, StepResult
 from failover.model.verdict import Freeze, Judgement, VerdictKind, WarmUp
+from failover.planner.team_steps.ordering import team_step
 from tests.execution.minimal_shell import TinyShell, TinyWorld
 from tests.execution.worlds import (
     ALL_WELL,
@@ -53,6 +56,7 @@ from tests.execution.worlds import (
     with_application,
 )
 from tests.support.policies import NAME, policy
+from tests.team_steps.stage import FOLLOW
 
 PERSON = "ada@desk"
 DRAIN = Seen().plan(RunKind.DRAIN, NORTH, judgement=ALL_WELL, by_person=True)
@@ -153,6 +157,17 @@ SINGLE = with_application(
 SLOW = replace(policy(), guards=replace(policy().guards, changes_per_second=2.0))
 SMALL_STEPS = replace(policy(), guards=replace(policy().guards, share_per_step=0.1))
 DOWN = verdict(NORTH, VerdictKind.DOWN)
+
+
+def pending_in_north() -> StepLedgers:
+    """The clients of `shop` have left the north, where its step `follow` has yet to run."""
+    shop = ApplicationName("shop")
+    move = StepMove(id="1", application=shop, during=MoveKind.FAILOVER, sources=(NORTH,), target=SOUTH)
+    step = team_step(FOLLOW, move, NORTH)
+    steps = {step.id: StepRecord(step=step, run=RunId("run-0"), result=StepResult.OWED)}
+    return {
+        shop: StepLedger(moves=(MoveRecord(move=move, steps=steps, moved_clients=True, may_continue=True),))
+    }
 
 
 def too_early() -> Asked:
@@ -295,6 +310,7 @@ CASES: list[tuple[str, Callable[[], Asked]]] = [
     ("epoch", lambda: Asked(step=MOVED, zone_change={"fence_before": replace(OTHERS_FENCE, owner="test", epoch=Epoch(8))})),
     ("unknown-endpoint", lambda: moved(addresses(*ALL[1:], "203.0.113.9"))),
     ("dead-endpoint", lambda: moved(addresses(*ALL), before=addresses(*ALL[1:]))),
+    ("steps-first", lambda: moved(addresses(*ALL), before=addresses(*ALL[1:]), situation={"step_ledgers": pending_in_north()})),
     ("serving-member", lambda: moved(addresses(ALL[1]))),
     ("serving-member", lambda: moved(addresses(*ALL[1:]), before=addresses(*ALL, "203.0.113.9"))),
     ("capacity-floor", lambda: Asked(plan=DRAIN, actor=PERSON, step=MOVED, situation={"judgement": ALL_WELL, "readiness": FEWER})),
