@@ -159,7 +159,13 @@ async def keep_answering_steps(world: SimulatedWorld, seed: int) -> None:
         if waiting:
             step = waiting[0]
             decision = dice.choice(QUESTION_ANSWERS if step.question else FAILURE_ANSWERS)
-            what = RETRIED if decision == "retry" else ALLOWED if step.question and decision == "confirm" else DONE
+            what = (
+                RETRIED
+                if decision == "retry"
+                else ALLOWED
+                if step.question and decision == "confirm"
+                else DONE
+            )
             fact = steps.record(what, step.name, step.cluster)
         elif move and move.is_half_made and move.promotion and not context.open_runs():
             step, decision = move.promotion.step, "skip"

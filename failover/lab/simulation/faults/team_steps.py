@@ -78,7 +78,9 @@ trouble("step-hangs")(lambda world: _end_jobs_as(world, JobStage.RUNNING))
 
 def job_of(event: trace.Event) -> StepJobChange | None:
     """The Job whose creation the event reports."""
-    return event.after if isinstance(event, trace.Applied) and isinstance(event.after, StepJobChange) else None
+    return (
+        event.after if isinstance(event, trace.Applied) and isinstance(event.after, StepJobChange) else None
+    )
 
 
 def announces_job(event: trace.Event) -> bool:

@@ -17,7 +17,14 @@ from failover.lab.simulation.findings import Violation
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.changes import DatabaseChange, EffectResult, RecordsChange
 from failover.model.ids import ClusterName
-from failover.model.journal import EffectRecorded, IntentRecorded, RunNarrowed, RunOpened, RunWidened
+from failover.model.journal import (
+    EffectRecorded,
+    IntentRecorded,
+    RunNarrowed,
+    RunOpened,
+    RunWidened,
+    StepState,
+)
 from failover.model.observation import Outcome, Signal
 from failover.model.plan import Plan, RunKind
 from failover.model.steps import Step
@@ -128,6 +135,8 @@ class OracleDispatcher:
         self._readers = [oracle.see for oracle in oracles if oracle.sees_reads]
 
     def see(self, event: trace.Event) -> None:
+        if continues_a_run(event):
+            return
         for see in self._readers if isinstance(event, trace.TargetRead) else self._all:
             see(event)
 
@@ -149,6 +158,8 @@ class TrackedRun:
     closed: str = ""
     decided: tuple[ClusterName, ...] = ()
     """Sources that the latest decision added: all when the run opens, the new ones when it widens."""
+    done_before: frozenset[str] = frozenset()
+    """The steps that were done in the run from which this one was split."""
 
     @property
     def automatic(self) -> bool:
@@ -243,6 +254,9 @@ class Runs:
             self.by_id[run].plan = entry.plan
         elif isinstance(entry, RunOpened) and run in self.by_id and entry.carried is not None:
             self.by_id[run].plan = entry.plan
+            self.by_id[run].done_before = frozenset(
+                step for step, progress in entry.carried.steps.items() if progress.state is StepState.DONE
+            )
         elif isinstance(entry, RunOpened):
             self.by_id[run] = TrackedRun(
                 id=run,
@@ -270,8 +284,6 @@ class Runs:
 
     def decision(self, event: trace.Event) -> TrackedRun | None:
         """The run that this event opens or widens; `decided` holds its new sources."""
-        if continues_a_run(event):
-            return None
         if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, RunOpened | RunWidened):
             return self.by_id.get(event.entry.run)
         return None

@@ -408,7 +408,8 @@ class AddBeforeRemove(Oracle):
         while left:
             before |= left
             left = {need for one in run.plan.steps if one.id in left for need in one.needs} - before
-        missing = sorted(before - self.done_steps[run.id])
+        before -= {own.id for own in run.plan.team_steps}  # they start no replica, and a person may skip them
+        missing = sorted(before - self.done_steps[run.id] - run.done_before)
         self.must(
             not missing,
             event.at,

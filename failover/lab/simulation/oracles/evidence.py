@@ -16,6 +16,7 @@ from failover.model.journal import Entry, IntentRecorded, PersonSaid
 from failover.model.observation import Outcome, Signal
 from failover.model.plan import RunKind
 from failover.model.records import ZoneChange
+from failover.model.team_steps import TeamStep
 from failover.model.verdict import VerdictKind
 
 from .base import FAILURES, Oracle, Runs, TrackedRun, found_after_crash
@@ -152,6 +153,8 @@ class EvidenceIsFresh(EvidenceOracle):
         run = self.runs.by_id.get(intent.run)
         if run is None or not run.unplanned or run.dns_written or run.role_intents - {intent.id}:
             return
+        if isinstance(step := self.runs.step_of(intent.id), TeamStep) and step.definition.always:
+            return  # a cleanup must run even if the outage is over
         if (
             run.in_flight - {intent.id}
             and f"run={run.id}" in intent.evidence

@@ -129,7 +129,8 @@ class CrashAnywhere(Oracle):
         """
         if isinstance(line.entry, AbortRequested):
             self.given_way.add(line.run)
-        if isinstance(line.entry, StepDone):
+        # An application's own steps run again after a cleanup, which I66 checks.
+        if isinstance(line.entry, StepDone) and line.entry.team_result is None:
             self.done.add((line.run, line.entry.step))
         elif isinstance(line.entry, RunWidened):
             self.done -= {(run, step) for run, step in self.done if run == line.run}
@@ -242,7 +243,7 @@ class UnfinishedIsNotFinished(Oracle):
         if run is None or not isinstance(entry, RunClosed) or entry.state != "done":
             return
         wanted = {step.id for step in run.plan.steps if step.kind in ("scale", "change-records")}
-        missing = sorted(wanted - self.done.get(run.id, set()))
+        missing = sorted(wanted - self.done.get(run.id, set()) - run.done_before)
         self.must(
             not missing,
             event.at,

@@ -9,6 +9,7 @@ from failover.lab.fakes.routed_name import RoutedName
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import BOOKS, MAIN_WORKLOADS, STANDBY, ZONE
 from failover.lab.simulation.manifest_folder import SHOP
+from failover.lab.simulation.team_steps import PROMOTE
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.drills import DRILL_PREFIX
 from failover.model.journal import RunClosed, RunOpened
@@ -128,6 +129,10 @@ class HomeInStages(Oracle):
             home = {value for value in item.after.values if self.world.cluster_at(value) in run.plan.sources}
             first = bool(before - home) and not self.published_at_home.get((run.id, name))
             first = first and not returns_for_need(self.world, run)
+            # After a promotion, no client may stay with the old primary.
+            first = first and not (
+                self.world.steps and PROMOTE in self.world.steps.definitions and SHOP in name
+            )
             if seen is not None and seen.steered:
                 self._check_routing_records(event, run, seen, home, first=first)
             elif home - before:

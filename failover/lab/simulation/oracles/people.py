@@ -25,6 +25,9 @@ from failover.model.steps import ObjectStep, ScaleStep
 from .base import DECISION_DELAY_S, Oracle, Runs
 from .failbacks import FailbackWhenStable, HomeInStages, HomeIsRestored
 
+STARTING = ("start", "step")
+"""The commands that may open a run. Skipping a pending step does."""
+
 
 class PauseWins(Oracle):
     """Checks that a pause stops automation. An operator's run may still be extended, to restart a single writer that it had
@@ -173,7 +176,7 @@ class DryRunChangesNothing(Oracle):
         if isinstance(event, trace.Journaled) and isinstance(event.entry.entry, RunOpened):
             if not self.runs.by_id[event.entry.run].automatic:
                 self.unrequested[event.entry.run] = (event.holder, event.at)
-        elif isinstance(event, trace.CommandAnswered) and event.verb == "start" and event.answer.get("run"):
+        elif isinstance(event, trace.CommandAnswered) and event.verb in STARTING and event.answer.get("run"):
             self.unrequested.pop(str(event.answer["run"]), None)
         elif (isinstance(event, trace.CommandAnswered) and event.verb == "start" and not event.refused) or (
             isinstance(event, trace.ControllerEvent) and event.what in ("killed", "frozen")

@@ -69,6 +69,8 @@ class NoEmptyPlan(Oracle):
         run = self.runs.decision(event)
         if run is None or run.plan.run_kind is RunKind.FAILBACK or run.plan.ends_preparation:
             return
+        if run.plan.run_kind is RunKind.OWED_STEPS:
+            return  # it moves nothing
         if only_scales_up_sources(run):
             return  # nothing is lost or moved, and `OnSuspicionOnlyAdds` checks these clusters
         sources = set(run.plan.sources)

@@ -49,7 +49,9 @@ class StepOracle(Oracle):
                 self.see_job(event.at, run, step)
             for change in event.answers:
                 if change.after.name == SHOP_NAME:
-                    self.see_dns(event.at, run, self.clusters_of(change.before), self.clusters_of(change.after))
+                    self.see_dns(
+                        event.at, run, self.clusters_of(change.before), self.clusters_of(change.after)
+                    )
         elif isinstance(event, trace.Journaled) and isinstance(entry := event.entry.entry, StepDone):
             run = self.runs.by_id.get(event.entry.run)
             if run is not None and isinstance(step := run.plan.by_id.get(entry.step), TeamStep):
@@ -58,7 +60,9 @@ class StepOracle(Oracle):
     def see_job(self, at: float, run: TrackedRun, step: TeamStep) -> None:
         """A cluster has created the step's Job."""
 
-    def see_dns(self, at: float, run: TrackedRun, before: list[ClusterName], after: list[ClusterName]) -> None:
+    def see_dns(
+        self, at: float, run: TrackedRun, before: list[ClusterName], after: list[ClusterName]
+    ) -> None:
         """The clusters in the DNS name of `shop` have changed."""
 
     def see_end(self, at: float, step: TeamStep, result: StepResult | None) -> None:
@@ -87,7 +91,9 @@ class StepsPrecedeClients(StepOracle):
         if result is StepResult.OWED and step.name == DISCARD and step.cluster not in self.published:
             self.left_at.setdefault(step.cluster, at)
 
-    def see_dns(self, at: float, run: TrackedRun, before: list[ClusterName], after: list[ClusterName]) -> None:
+    def see_dns(
+        self, at: float, run: TrackedRun, before: list[ClusterName], after: list[ClusterName]
+    ) -> None:
         for cluster in after:
             if (since := self.left_at.pop(cluster, None)) is not None:
                 follows = any(self.steps.was(DONE, name, cluster, since=since) for name in (FOLLOW, DISCARD))
@@ -115,7 +121,9 @@ class OneJobAnAttempt(StepOracle):
         since = self.created_at.get(step.id)
         is_undone = since is not None and self.cleaned_at >= since and self._was(DONE, step, since)
         is_wanted = since is None or is_undone or self._was(RETRIED, step, since)
-        self.must(is_wanted, at, f"step {step.name} gets a second Job in {step.cluster}, and nobody retried it")
+        self.must(
+            is_wanted, at, f"step {step.name} gets a second Job in {step.cluster}, and nobody retried it"
+        )
         self.created_at[step.id] = at
         self.cleaned_at = at if step.definition.always else self.cleaned_at
         if step.name == PROMOTE:
@@ -130,7 +138,9 @@ class OneJobAnAttempt(StepOracle):
             self.must(may_skip, at, f"step {step.name} is left out in its target {step.cluster}")
         elif not step.question:
             has_succeeded = self._was(DONE, step, self.created_at.get(step.id, at))
-            self.must(has_succeeded, at, f"step {step.name} counts as done in {step.cluster}, but no Job did it")
+            self.must(
+                has_succeeded, at, f"step {step.name} counts as done in {step.cluster}, but no Job did it"
+            )
 
     def _was(self, what: str, step: TeamStep, since: float) -> bool:
         return self.steps.was(what, step.name, step.cluster, since=since)
@@ -160,7 +170,9 @@ class NothingWaitsForTheLost(Oracle):
         self.checked += is_free
         for step, since in self.waits_since.items():
             if event.at - since > self.PATIENCE_S and not self.found:
-                self.violated(event.at, f"a failover has waited {event.at - since:.0f} s for the lost cluster of {step}")
+                self.violated(
+                    event.at, f"a failover has waited {event.at - since:.0f} s for the lost cluster of {step}"
+                )
 
     def _due_in_dead_clusters(self) -> Iterator[TeamStep]:
         open_runs = {run.id for run in self.runs.by_id.values() if run.plan.team_steps and not run.closed}
@@ -188,7 +200,9 @@ class SuspicionPromotesNothing(StepOracle):
         if step.name == DISCARD:
             is_allowed = self._is_allowed(step, self.discarded_at.get(cluster, 0.0))
             self.must(is_allowed, at, f"the data in {cluster} is discarded, and nobody was asked")
-            self.must(cluster not in self.published, at, f"the data in {cluster} is discarded under its clients")
+            self.must(
+                cluster not in self.published, at, f"the data in {cluster} is discarded under its clients"
+            )
             self.discarded_at[cluster] = at
         elif step.name == PROMOTE and not step.definition.accepts_two_primaries:
             old = steps.promotion
