@@ -36,6 +36,9 @@ def _database(severity: Severity, rank: Rank, runbook: str) -> ConditionKind:
     )
 
 
+_STEP = ConditionKind(
+    PAGE, Rank.WAITS, TASK, "steps", counts_as="step", part=CausePart.RESPONSE, person=PersonNeeded.SEPARATELY
+)
 _DRIFT = ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences", part=CausePart.DRIFT)
 
 TABLE: Mapping[str, ConditionKind] = {
@@ -302,6 +305,12 @@ TABLE: Mapping[str, ConditionKind] = {
         present=False,
         part=CausePart.AFTERMATH,
     ),
+    # Applications' own steps. Each is a decision of its own, within the fault that its move answers.
+    "step-asks": _STEP,
+    "step-failed": _STEP,
+    "move-half-made": _STEP,
+    "cleanup-pending": _STEP,
+    "step-pending": ConditionKind(INFO, Rank.NONE, TASK, "steps"),
     # Verdicts that are neither healthy nor an outage
     "intermittent": ConditionKind(
         PAGE,
@@ -387,6 +396,7 @@ TABLE: Mapping[str, ConditionKind] = {
         "application {subjects} cannot be read from the API server, so its state in that cluster is unknown",
         part=CausePart.API_SERVER,
     ),
+    "step-unready": _blind_spot(WARN, "a step of application {subjects} could not run in that cluster"),
     "fence-missing": _blind_spot(PAGE, "cluster {subjects} would not reject changes from a former leader"),
     "cluster-replaced": ConditionKind(
         PAGE,

@@ -9,6 +9,8 @@ from datetime import datetime, timedelta
 from typing import TypeAlias
 
 from failover.execution.drills.fold import DrillRecord
+from failover.execution.drills.team_steps import must_finish, step_failure, step_question
+from failover.execution.guards.admission import SCHEDULE_PREFIX
 from failover.execution.runs.outcome import outcome_of
 from failover.execution.runs.step_gate import is_superseded
 from failover.model.drills import DrillOutcome, DrillTurned
@@ -33,6 +35,7 @@ class DrillSituation:
     * `barred`: failback is not allowed.
     * `first`: another run has priority.
     * `left`: the failback did not undo all changes of the drain.
+    * `unfinished`: a move with steps is neither made nor undone. `away` and `left` omit its application.
     """
 
     now: datetime
@@ -45,6 +48,7 @@ class DrillSituation:
     barred: str = ""
     first: str = ""
     left: str = ""
+    unfinished: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,8 +94,9 @@ def next_drill_action(record: DrillRecord, sight: DrillSituation) -> DrillAction
             f"the drill is paused until you run `failover resume`{'; then it fails back' * bool(record.turned)}"
         )
     if not last.state.final:
-        aborts = last is drain and record.turned is not None and last.abort is None
-        return AbortDrillRun(last) if aborts else KeepWaiting(f"run {last.id} is {last.state}")
+        if last is drain and record.turned is not None and last.abort is None and not must_finish(drain):
+            return AbortDrillRun(drain)
+        return KeepWaiting(step_question(last) or f"run {last.id} is {last.state}")
     if (
         last is drain
         and record.turned is None
@@ -99,11 +104,10 @@ def next_drill_action(record: DrillRecord, sight: DrillSituation) -> DrillAction
     ):
         return holding
     if not (sight.away or sight.left):
-        return EndDrill()
+        return EndDrill(sight.unfinished)
     if why := sight.barred or _reason_to_give_up(sight.runs[1:]):
-        return EndDrill(
-            f"{record.began.domain} still awaits failback, because {why}" if sight.away else sight.left
-        )
+        stranded = f"{record.began.domain} still awaits failback, because {why}" if sight.away else sight.left
+        return EndDrill("; ".join(filter(None, (stranded, sight.unfinished))))
     return KeepWaiting(sight.first) if sight.first else StartDrillFailback()
 
 
@@ -114,8 +118,13 @@ def _early_stop(record: DrillRecord, sight: DrillSituation) -> DrillTurned | Non
     if not sight.runs:
         return turned(DrillOutcome.STOPPED, "the controller stopped before the drill's drain began")
     drain, homeward = sight.runs[0], len(sight.runs) > 1
+    where = "during the failback, " * homeward
+    if failure := next(filter(None, map(step_failure, sight.runs)), ""):
+        return turned(DrillOutcome.FAILED, where + failure)
+    # A scheduled drill leaves out the steps that always ask. A source that stops answering may still cause a question.
+    if record.began.actor.startswith(SCHEDULE_PREFIX) and (question := step_question(drain)):
+        return turned(DrillOutcome.STOPPED, f"a scheduled drill waits for no answer, but {question}")
     if sight.failing:
-        where = "during the failback, " * homeward
         return turned(DrillOutcome.FAILED if homeward else DrillOutcome.STOPPED, where + sight.failing)
     if drain.abort is not None:
         why = f": {drain.abort.reason}" * bool(drain.abort.reason)
@@ -131,7 +140,7 @@ def _early_stop(record: DrillRecord, sight: DrillSituation) -> DrillTurned | Non
         )
     return (
         None
-        if sight.away
+        if sight.away or sight.unfinished
         else turned(
             DrillOutcome.STOPPED, "a failback that was not part of the drill has already returned the traffic"
         )
