@@ -140,6 +140,14 @@ CAUGHT = (
     ("resumes-without-suspending", "I53", 8),
     ("leaves-the-cron-job", "I53", 8),
     ("drill-stays-away", "I54", 8_000_001),
+    ("forgets-pending-steps", "I65", 7_000_001),
+    ("changes-dns-before-the-promotion", "I65", 7_000_001),
+    ("recreates-a-deleted-job", "I66", 7_000_001),
+    ("believes-a-created-job", "I66", 7_000_001),
+    ("waits-for-a-lost-source", "I67", 7_000_001),
+    ("runs-a-step-when-pre-scaling", "I68", 7_000_001),
+    ("promotes-unasked", "I68", 7_000_001),
+    ("discards-unasked", "I68", 7_000_001),
     ("never-acts", "liveness", 1),
     ("hangs", "liveness", 1),
 )
@@ -255,7 +263,7 @@ def test_a_loss_pages_once_and_a_broken_controller_is_caught(name: str) -> None:
 
 
 def test_every_invariant_is_seen_to_bite_and_every_mutant_is_caught() -> None:
-    invariants = {f"I{number}" for number in range(1, 65)}
+    invariants = {f"I{number}" for number in range(1, 69)}
     assert {oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES)} | rules.INVARIANTS == invariants
     in_stories = {invariant for invariant, _ in CAUGHT_IN_STORIES.values()}
     in_stories |= {invariant for one in ADAPTIVE_MUTANTS for invariant in one.caught_by}

@@ -8,11 +8,13 @@ a change. Rules that correct code never triggers are exempt; the tables here giv
 from collections.abc import Iterable, Iterator, Mapping
 
 from failover.execution.guards.rules import RULES
+from failover.model.plan import RunKind
 from failover.model.verdict import VerdictKind
 
 from .faults.registry import drawn_faults, faults_of
 from .oracles import ORACLES
 from .oracles.databases import DATABASES
+from .oracles.team_steps import TEAM_STEPS
 
 SEEDS = 1000
 FAULTS_MARK = 50
@@ -79,6 +81,7 @@ They are covered by their own tests, and by mutants: controllers with a delibera
 NOT_SIMULATED = {
     "data": "no seed deletes an application",
     "needed": "no simulated fleet has more than one application with manifests",
+    "steps-first": "only the seeds with steps reach it, and they have marks of their own",
     "published": "no seed deletes an application",
     "host-missing": "the host names of simulated databases always exist",
     "foreign-record": "simulated DNS records point to the endpoints in the policy",
@@ -108,6 +111,10 @@ RARE = {
 EXEMPT_ORACLES = {
     "I4 OnlyAfterTenBadMinutes": "ordinary simulations last less than the ten minutes that this check needs; `make disasters` tests it instead",
     "I54 DrillsEndAtHome": "ordinary simulations include no drills; a separate range of random seeds tests them",
+    **{
+        oracle.label(): "ordinary simulations include no steps; a separate range of random seeds tests them"
+        for oracle in TEAM_STEPS
+    },
 }
 """Oracles that no ordinary seed exercises."""
 DATABASE_SEEDS_MIN, DATABASE_SEEDS_FOR_RULES = 30, 200
@@ -120,6 +127,14 @@ DATABASE_STEPS = (
         for step in ("database", "wait-database")
     ),
     "failback/wait-served",
+)
+STEP_SEEDS_MIN = 30
+RUNS_WITH_TEAM_STEPS = (
+    RunKind.EVACUATION,
+    RunKind.STEERING,
+    RunKind.DRAIN,
+    RunKind.FAILBACK,
+    RunKind.OWED_STEPS,
 )
 
 
@@ -177,6 +192,16 @@ def database_coverage_gaps(
         yield from _missing("step", DATABASE_STEPS, steps, 1)
     if seeds >= DATABASE_SEEDS_FOR_RULES:
         yield from _missing("refusal", DATABASE_ONLY_RULES, refusals, 1)
+
+
+def step_coverage_gaps(
+    seeds: int, refusals: Mapping[str, int], steps: Mapping[str, int], checks: Mapping[str, int]
+) -> Iterator[str]:
+    """Like `database_coverage_gaps`, for the seeds in which an application has steps of its own."""
+    if seeds >= STEP_SEEDS_MIN:
+        yield from _missing("oracle", (oracle.label() for oracle in TEAM_STEPS), checks, MARK)
+        yield from _missing("step", (f"{kind}/team-step" for kind in RUNS_WITH_TEAM_STEPS), steps, 1)
+        yield from _missing("refusal", ["steps-first"], refusals, 1)
 
 
 def _missing(what: str, wanted: Iterable[str], met: Mapping[str, int], mark: int) -> Iterator[str]:

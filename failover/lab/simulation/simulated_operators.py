@@ -172,6 +172,7 @@ async def keep_answering_steps(world: SimulatedWorld, seed: int) -> None:
             fact = steps.record(DONE, step.name, step.move.sources[0])
         else:
             continue
+        steps.answered_at = world.mono
         asked = {"application": SHOP, "step": step.name, "cluster": step.cluster, "decision": decision}
         answer = await world.command("step", **asked, reason="looked into it")
         if answer.get("refused") or answer.get("error") == "no controller answers":

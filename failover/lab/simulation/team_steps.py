@@ -77,6 +77,8 @@ class SimSteps:
         self.definitions = {step.name: step for step in policy.applications[0].steps}
         self.trouble = Layers()
         self.facts = [StepFact(0.0, DONE, PROMOTE, next(iter(clusters)))]
+        self.answered_at = float("-inf")
+        """When a person last answered any step."""
         self._clock = clock
         for name, cluster in clusters.items():
             cluster.step_jobs.is_dead = partial(dead.has, name)

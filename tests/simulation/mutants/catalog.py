@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from failover.lab.simulation.fault_schedule import schedule_of
-from failover.lab.simulation.fleet import DATABASE_SEEDS, DRILL_SEEDS, SHAPES, shape_of
+from failover.lab.simulation.fleet import DATABASE_SEEDS, DRILL_SEEDS, SHAPES, STEP_SEEDS, shape_of
 from failover.lab.simulation.player import Result, play
 
 from . import (
@@ -27,6 +27,7 @@ from . import (
     offers,
     pages,
     rules,
+    team_steps,
     timetable,
 )
 from .health_and_execution import Patch
@@ -189,6 +190,14 @@ MUTANTS = (
     Mutant(name="leaves-the-cron-job", about="resumes no CronJob", caught_by=("I53",), patches=objects.leaves_the_cron_job, faults=("field-edited",)),
     Mutant(name="drill-stays-away", about="ends a drill without its failback", caught_by=("I54",), patches=drills.stays_away, faults=("vantage-stuck",), first=DRILL_SEEDS.start),
     Mutant(name="ignores-checks", about="drains into a cluster where the application fails", caught_by=("I55",), patches=moves.ignores_checks, faults=("application-broken", "drain-by-hand")),
+    Mutant(name="recreates-a-deleted-job", about="creates a Job again whose result is unknown", caught_by=("I66",), patches=team_steps.recreates_a_deleted_job, faults=("primarys-region-drained", "step-job-deleted"), first=STEP_SEEDS.start),
+    Mutant(name="believes-a-created-job", about="takes a running Job for a success", caught_by=("I66",), patches=team_steps.believes_a_created_job, faults=("primarys-region-drained",), first=STEP_SEEDS.start),
+    Mutant(name="waits-for-a-lost-source", about="lets a failover wait for a step in a dead cluster", caught_by=("I67",), patches=team_steps.waits_for_a_lost_source, faults=("primarys-region-killed",), first=STEP_SEEDS.start),
+    Mutant(name="forgets-pending-steps", about="fails back before a pending step has run", caught_by=("I65",), patches=team_steps.forgets_pending_steps, faults=("primarys-region-killed",), first=STEP_SEEDS.start),
+    Mutant(name="changes-dns-before-the-promotion", about="moves clients without waiting for the promotion", caught_by=("I65",), patches=team_steps.changes_dns_before_the_promotion, faults=("primarys-region-killed",), first=STEP_SEEDS.start),
+    Mutant(name="runs-a-step-when-pre-scaling", about="runs a step on a suspicion", caught_by=("I68",), patches=team_steps.runs_a_step_when_pre_scaling, faults=("primarys-region-killed",), first=STEP_SEEDS.start),
+    Mutant(name="promotes-unasked", about="promotes beside a silent primary without a person", caught_by=("I68",), patches=team_steps.promotes_unasked, faults=("primarys-region-killed",), first=STEP_SEEDS.start),
+    Mutant(name="discards-unasked", about="discards data without a person", caught_by=("I68",), patches=team_steps.discards_unasked, faults=("primarys-region-serves-nobody",), first=STEP_SEEDS.start),
     Mutant(name="never-acts", about="never acts, and gives no reason", caught_by=("liveness",), patches=health_and_execution.never_acts, faults=LOST),
     Mutant(name="hangs", about="starts runs and never continues them", caught_by=("liveness",), patches=health_and_execution.hangs, faults=LOST),
 )  # fmt: skip

@@ -10,6 +10,7 @@ from failover.lab.simulation.fleet import MAIN_WORKLOADS
 from failover.lab.simulation.liveness import is_hindered
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.policy import Application, Mode, OnShortage, TrafficOrder, Writers
+from failover.model.team_steps import StepPlace
 
 from . import truth
 from .record import Mandate, ServedPlace
@@ -75,6 +76,8 @@ class MandateReader:
                 mandates[entry.name] = Mandate()
                 continue
             may_leave = self._is_within_limits() and not self._holds(entry, unfit[entry.name])
+            # Clients wait for a promotion, and it may wait for a person. I67 checks that wait.
+            may_leave &= not any(step.at is StepPlace.PROMOTE for step in entry.steps)
             mandates[entry.name] = Mandate(
                 acts=True,
                 returns=_is_adaptive(entry),

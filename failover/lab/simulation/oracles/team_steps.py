@@ -120,6 +120,8 @@ class OneJobAnAttempt(StepOracle):
     def see_job(self, at: float, run: TrackedRun, step: TeamStep) -> None:
         since = self.created_at.get(step.id)
         is_undone = since is not None and self.cleaned_at >= since and self._was(DONE, step, since)
+        # A person who lets a move go on after its cleanup also asks for the cleanup at its end.
+        is_undone |= since is not None and step.definition.always and self.steps.answered_at >= since
         is_wanted = since is None or is_undone or self._was(RETRIED, step, since)
         self.must(
             is_wanted, at, f"step {step.name} gets a second Job in {step.cluster}, and nobody retried it"
