@@ -1,4 +1,4 @@
-"""Lists the active alerts: the pages of incidents, the warnings that no page covers, and the notifications of drills."""
+"""Lists the active alerts: the pages of incidents and forecasts, the warnings that no page covers, and news of drills."""
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
@@ -16,6 +16,7 @@ from failover.paging.alert import (
     alert_for_condition,
     alert_key,
 )
+from failover.paging.forecast_pages import forecast_pages, has_open_incident
 from failover.paging.incident_pages import UNCONFIRMED_AFTER_S, incident_pages
 from failover.status.causes import IncidentCause
 from failover.status.condition import Condition, Severity
@@ -50,7 +51,7 @@ def active_alerts(
     """Return the currently active alerts. `opened`: alerts that were sent and are not yet resolved."""
     keys = {one.key for one in opened}
     pages = incident_pages(status, causes, opened)
-    alerts = [*pages, *_minor_alerts(status, conditions, causes, pages)]
+    alerts = [*pages, *forecast_pages(status, conditions), *_minor_alerts(status, conditions, causes, pages)]
     return [
         _with_runnable_commands(status, one) if one.begins_after_s is not None or one.key in keys else one
         for one in (*_limit_per_code(alerts, keys), *_drill_notifications(status))
@@ -74,6 +75,7 @@ def _minor_alerts(
         follows = one.kind.part in (CausePart.DRIFT, CausePart.REPLICAS, CausePart.AFTERMATH)
         covered = lost and (lost.issuperset(scope.regions) if scope.regions else follows)
         alert = alert_for_condition(one, scope.applications)
+        covered = covered or (one.kind.forecast and has_open_incident(status, alert))
         if one.severity is not Severity.PAGE:
             yield replace(
                 alert, begins_after_s=None if covered else _minor_delay_s(one, cause_of.get(one.key))

@@ -62,6 +62,7 @@ def incident_pages(
     """Return the pages that stay open, and those to send once they have lasted for their `begins_after_s`."""
     over, found = ended_pages(status, opened), dict[str, PagingAlert]()
     pages = [one for one in opened if one.severity == Severity.PAGE and not one.key.endswith(MORE)]
+    pages = [page for page in pages if not kind_of(page.code).forecast]
     known = {one["id"] for one in status.get("incidents", ()) if not one["ended_at"]}
     for row in (one for one in status.get("incidents", ()) if not one["ended_at"]):
         # A cause that has ended here may have returned as another incident.

@@ -3,8 +3,10 @@
 from collections.abc import Sequence
 
 from failover.paging.alert import SPREAD, PagingAlert
+from failover.paging.forecast_pages import forecast_pages
 from failover.paging.incident_pages import ended_pages, incident_pages
 from failover.status.causes import IncidentCause
+from failover.status.condition import Condition
 from failover.status.document import Status
 
 
@@ -24,10 +26,17 @@ class PageGauge:
             for page in self.open.values()
         ]
 
-    def follow(self, status: Status, causes: Sequence[IncidentCause], now_mono: float) -> None:
+    def follow(
+        self,
+        status: Status,
+        conditions: Sequence[Condition],
+        causes: Sequence[IncidentCause],
+        now_mono: float,
+    ) -> None:
         for key in ended_pages(status, self.open.values()):
             del self.open[key]
-        active = {one.key: one for one in incident_pages(status, causes, self.open.values())}
+        pages = (*incident_pages(status, causes, self.open.values()), *forecast_pages(status, conditions))
+        active = {page.key: page for page in pages}
         before, self._differs_since = self._differs_since, {}
         for key in sorted(active.keys() ^ self.open.keys()):
             since = before.get(key, now_mono)

@@ -117,6 +117,8 @@ class ConditionKind:
     """The label `name` in the metric `failover_pages_total`."""
     present: bool = True
     """Whether it describes the fleet as it is now, and therefore counts for `status --exit-code`."""
+    forecast: bool = False
+    """Whether it tells what a loss would do. Nothing has happened, so it is no incident and no cause of one."""
     notice: bool = False
     """Whether it reports a recent event in one controller, such as a jump of its clock. Standby controllers report these too."""
     as_alert: Shown | None = Shown.ALERT

@@ -574,6 +574,7 @@ TABLE: Mapping[str, ConditionKind] = {
         "not-enough-room",
         counts_as="survivability",
         present=False,
+        forecast=True,
         part=CausePart.AFTERMATH,
     ),
     # Databases. The planner writes the summary, and decides in each case whether it pages.
@@ -612,6 +613,7 @@ TABLE: Mapping[str, ConditionKind] = {
         "drill",
         "A failover takes longer than a recovery time objective (`rto`) allows",
         present=False,
+        forecast=True,
     ),
     # Notices: recent events in one controller. They describe the past, so they never page.
     "defect": _notice("controller-dead", counts_as="defect"),

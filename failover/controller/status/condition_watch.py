@@ -90,12 +90,12 @@ class ConditionWatch:
             status["refusing_rules"] = {command: why.code for command, why in refused.items()}
             status["needed_overrides"] = {command: list(why.to_override) for command, why in refused.items()}
             found = conditions_of(status, began.wall.timestamp())
-        causes = causes_by_region(status, found)
+        causes = causes_by_region(status, [condition for condition in found if not condition.kind.forecast])
         self.incidents.advance(status, causes)
         self.pages = self.pages if acting else PageGauge()
         if acting:
             context.shares.observe(status, context.policy, began)
-            self.pages.follow(status, causes, began.mono)
+            self.pages.follow(status, found, causes, began.mono)
         self._observe(status, found, causes)
         before, self.conditions = (
             self.conditions,
