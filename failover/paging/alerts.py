@@ -51,7 +51,11 @@ def active_alerts(
     """Return the currently active alerts. `opened`: alerts that were sent and are not yet resolved."""
     keys = {one.key for one in opened}
     pages = incident_pages(status, causes, opened)
-    alerts = [*pages, *forecast_pages(status, conditions), *_minor_alerts(status, conditions, causes, pages)]
+    alerts = [
+        *pages,
+        *forecast_pages(status, conditions, opened),
+        *_minor_alerts(status, conditions, causes, pages),
+    ]
     return [
         _with_runnable_commands(status, one) if one.begins_after_s is not None or one.key in keys else one
         for one in (*_limit_per_code(alerts, keys), *_drill_notifications(status))

@@ -35,7 +35,8 @@ class PageGauge:
     ) -> None:
         for key in ended_pages(status, self.open.values()):
             del self.open[key]
-        pages = (*incident_pages(status, causes, self.open.values()), *forecast_pages(status, conditions))
+        opened = self.open.values()
+        pages = (*incident_pages(status, causes, opened), *forecast_pages(status, conditions, opened))
         active = {page.key: page for page in pages}
         before, self._differs_since = self._differs_since, {}
         for key in sorted(active.keys() ^ self.open.keys()):
