@@ -106,6 +106,28 @@ def test_the_mode_alone_misses_no_objective(
     assert "once a person acts" in text
 
 
+@pytest.mark.parametrize("mode", [Mode.AUTO, Mode.APPROVE])
+def test_an_rto_is_missed_if_the_application_would_not_recover(
+    mode: Mode, capsys: pytest.CaptureFixture[str]
+) -> None:
+    capped = workload(clusters=(*placed("east", "north", high=2), *placed("west")))
+    world = shop(mode=mode, survives=None, workloads=(capped,))
+    result = survivability(world.snapshot, world.policy, [domain("east"), domain("west")])
+    assert [outcome.answer is ForecastAnswer.NO for outcome in result.outcomes] == [False, True]
+    rto: Any = {
+        "application": "shop",
+        "rto_s": 60,
+        "pods_s": 1,
+        "needed_s": 11.1,
+        "holds": True,
+        "sentence": "",
+    }
+    (objective,) = survivability_row(result, [rto])["objective_results"]
+    assert objective["state"] == "missed"
+    assert "would not recover fully from the loss of region/west" in objective["why"]
+    assert screen(result, capsys, [rto])[0] == 3
+
+
 def test_a_pause_needs_a_person_and_misses_no_objective() -> None:
     world = shop()
     paused = replace(situation_of(world.snapshot, world.policy), paused="paused by ada")

@@ -52,7 +52,7 @@ def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> di
         "objectives": len(found.promises) + len(rto),
         "objective_results": [*_survives_results(found), *map(_rto_result, rto_rows)],
         "holds": not found.broken
-        and all(item["holds"] for item in rto)
+        and all(row["holds"] for row in rto_rows)
         and not found.unshown
         and all(item.enough for item in found.witnesses)
         and not any(item.promised for item in found.idle),
@@ -93,7 +93,10 @@ def _reserve_rows(found: Survivability) -> Iterator[dict[str, Any]]:
 
 
 def _rto_row(allowance: Allowance, found: Survivability) -> dict[str, Any]:
-    """Nobody can predict how long a person takes, so `needed_s` is then None. `least_s` is the time without them."""
+    """Nobody can predict how long a person takes, so `needed_s` is then None. `least_s` is the time without them.
+
+    An application that would not recover from a loss misses its `rto`, however short that time is.
+    """
     name, least_s = allowance["application"], allowance["needed_s"]
     stuck = (
         (outcome.domains[0], forecast.answer)
@@ -101,7 +104,7 @@ def _rto_row(allowance: Allowance, found: Survivability) -> dict[str, Any]:
         for forecast in outcome.forecasts
         if forecast.application == name and (forecast.commands or forecast.answer is ForecastAnswer.NO)
     )
-    loss, answer = next(stuck, (None, None))
+    loss, answer = max(stuck, key=lambda pair: pair[1].rank, default=(None, None))
     if loss is None:
         return {**allowance, "least_s": least_s}
     sentence = (
@@ -109,7 +112,8 @@ def _rto_row(allowance: Allowance, found: Survivability) -> dict[str, Any]:
         f"{'it would not recover fully from' if answer is ForecastAnswer.NO else 'it needs a person after'} the loss of {loss}. "
         f"Detection, pods and the TTL alone take {least_s:g} s"
     )
-    return {**allowance, "needed_s": None, "least_s": least_s, "sentence": sentence}
+    holds = allowance["holds"] and answer is not ForecastAnswer.NO
+    return {**allowance, "needed_s": None, "least_s": least_s, "holds": holds, "sentence": sentence}
 
 
 def _survives_results(found: Survivability) -> Iterator[dict[str, Any]]:
