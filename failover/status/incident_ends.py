@@ -55,11 +55,17 @@ def with_end(
     calm_s = CALM_MIN_S if has_failed_back(row, status) else row["calm_s"]
     if seconds_of(at) - seconds_of(quiet_since) < calm_s:
         return {**row, "quiet_since": quiet_since}
+    return as_ended({**row, "quiet_since": quiet_since}, at)
+
+
+def as_ended(row: IncidentRow, at: str) -> IncidentRow:
+    """Ends an incident. Its remaining causes ended when it became quiet."""
+    quiet_since = row["quiet_since"] or at
     return {
         **row,
         "quiet_since": quiet_since,
         "ended_at": at,
-        "causes": [{**one, "until": one["until"] or quiet_since} for one in row["causes"]],
+        "causes": [{**cause, "until": cause["until"] or quiet_since} for cause in row["causes"]],
     }
 
 

@@ -15,7 +15,14 @@ from failover.status.causes import IncidentCause
 from failover.status.condition import Severity
 from failover.status.document import Status
 from failover.status.incident_causes import recorded_causes
-from failover.status.incident_ends import CALM_MIN_S, ClientFailure, has_failed_back, with_end
+from failover.status.incident_ends import (
+    CALM_MIN_S,
+    OUTAGE_CODES,
+    ClientFailure,
+    as_ended,
+    has_failed_back,
+    with_end,
+)
 from failover.status.incident_rows import INCIDENT_PREFIX, HurtApplicationRow, IncidentRow
 from failover.status.times import seconds_of
 
@@ -35,8 +42,12 @@ def fold_incidents(
     if not causes and not current:
         return list(incidents)
     failures = _failures_by_cause(causes, status)
-    known = _incidents_by_cause([rows[name] for name in current], status["at"])
     serious = {one.key for one in causes if one.severity is Severity.PAGE or one.key in failures}
+    faults = _new_faults(causes, serious, [rows[name] for name in current])
+    for name in [name for name in current if _is_superseded(rows[name], faults, status)]:
+        rows[name] = as_ended(rows[name], status["at"])
+        del current[name]
+    known = _incidents_by_cause([rows[name] for name in current], status["at"])
     for cause in sorted(causes, key=lambda one: (one.key not in known, one.key not in serious)):
         related = (name for name in reversed(current) if _joins(cause, rows[name], current[name], status))
         name = known.get(cause.key) or next(related, None)
@@ -56,6 +67,28 @@ def fold_incidents(
         row = _with_causes(_with_clients(rows[name], hurt, status), own, serious, status)
         rows[name] = with_end(rows[name], _with_runs(row, status), own, hurt, status)
     return _without_oldest(list(rows.values()))
+
+
+def _new_faults(
+    causes: Sequence[IncidentCause], serious: set[str], incidents: Sequence[IncidentRow]
+) -> list[IncidentCause]:
+    lasting = {key for incident in incidents for key in _lasting_faults(incident)}
+    faults = (cause for cause in causes if cause.key in serious or cause.lead.code in OUTAGE_CODES)
+    return [fault for fault in faults if fault.key not in lasting]
+
+
+def _lasting_faults(row: IncidentRow) -> list[str]:
+    return [cause["key"] for cause in row["causes"] if not (cause["until"] or cause.get("minor"))]
+
+
+def _is_superseded(row: IncidentRow, faults: Sequence[IncidentCause], status: Status) -> bool:
+    """Whether a fault follows the incident's failback. Left open, the incident would share that fault's harm and runs."""
+    # The first failed probes of the new fault interrupt the quiet, before any verdict names it.
+    is_over = row["quiet_since"] or not (row["hurts"] or _lasting_faults(row) or status.get("moves"))
+    if not is_over or not has_failed_back(row, status):
+        return False
+    keys, applications = {cause["key"] for cause in row["causes"]}, set(row["applications"])
+    return any(fault.key in keys or applications.intersection(fault.applications) for fault in faults)
 
 
 def _incidents_by_cause(incidents: Sequence[IncidentRow], at: str) -> dict[str, str]:
@@ -106,6 +139,8 @@ def _joins(cause: IncidentCause, row: IncidentRow, own: Sequence[IncidentCause],
         return False
     if row["quiet_since"] and has_failed_back(row, status):
         return False  # a person has declared that trouble over
+    if cause.regions and not own and _lasting_faults(row) == ["frozen"] and not row["regions"]:
+        return True  # a freeze can precede the verdicts that explain it, and names no place
     applications = set(row["applications"]).union(*(one.applications for one in own))
     regions = set(row["regions"]).union(*(one.regions for one in own))
     if cause.applications and applications:  # two bad releases share their regions, and nothing else

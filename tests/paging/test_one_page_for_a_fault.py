@@ -109,6 +109,36 @@ def test_a_region_of_a_lost_provider_pages_when_it_is_lost_again() -> None:
     play(story)
 
 
+@pytest.mark.parametrize("earlier", ["north", "west"])
+def test_a_provider_that_fails_just_after_a_failback_is_one_new_incident(earlier: str) -> None:
+    async def story(fleet: FakeFleet) -> None:
+        fleet.kill_cluster(f"{earlier}-1")
+        await fleet.clock.sleep(60)
+        fleet.revive_cluster(f"{earlier}-1")
+        await fleet.until(
+            lambda: all(row["serves"] for row in fleet.controller.status()["clusters"]), seconds=60, step=1
+        )
+        await carry_out(
+            fleet, f"failover failback region/{earlier} --override not-stable --override not-healthy"
+        )
+        (before,) = fleet.controller.conditions.fresh_status()["incidents"]
+        await fleet.clock.sleep(2)
+        fleet.kill_cluster(NORTH)
+        fleet.kill_cluster(SOUTH)
+        await fleet.until(lambda: len(pages(fleet)) == 2, seconds=60, step=1)
+        await carry_out(fleet, EVACUATE_ALPHA)
+        old, new = fleet.controller.conditions.fresh_status()["incidents"]
+        assert (bool(old["ended_at"]), old["runs"], old["clients"]) == (
+            True,
+            before["runs"],
+            before["clients"],
+        )
+        assert {cause["key"] for cause in new["causes"]} >= {"region/north", "region/south"}
+        assert [page.title for page in pages(fleet)[1:]] == ["Provider alpha (north, south) is DOWN"]
+
+    play(story)
+
+
 def test_the_last_region_pages_after_a_lost_provider() -> None:
     async def story(fleet: FakeFleet) -> None:
         await lose_alpha(fleet)
