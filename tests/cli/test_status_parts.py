@@ -1,6 +1,7 @@
 """`failover status NAME`, and the line that says which losses the fleet survives."""
 
 import json
+import re
 from contextlib import redirect_stdout
 from typing import Any
 
@@ -98,7 +99,7 @@ ALL_AUTOMATIC = ("automatic",) * 3
 @pytest.mark.parametrize(
     ("status", "begins"),
     [
-        (lambda: forecast(*ALL_AUTOMATIC), "Survives 3 of 3 region losses automatically. Never proven by a drill."),
+        (lambda: forecast(*ALL_AUTOMATIC, age_s=300), "Survives 3 of 3 region losses automatically, as of 5 min ago. Never proven by a drill."),
         (lambda: forecast("person", "automatic", "automatic"), "Survives 2 of 3 region losses automatically; losing north needs a person"),
         (lambda: forecast("person", "no", "person"), "Does not survive losing south; losing north or west needs a person"),
         (lambda: forecast(None, None, None), "The effect of losing north, south or west is unknown"),
@@ -117,7 +118,7 @@ def test_an_application_gets_its_own_forecast() -> None:
     status = forecast("person", "automatic", "automatic")
     assert "Survives 2 of 3" in shown(status, "shop")
     assert "Survives 3 of 3" in shown(status, "ledger")
-    assert "Survives the loss of west automatically." in shown(status, "west")
+    assert re.search(r"Survives the loss of west automatically, as of \d+ s ago\.", shown(status, "west"))
 
 
 def drilled(how: str, outcome: str) -> Any:

@@ -9,8 +9,8 @@ from failover.status.document import Details, Status
 from failover.status.outages import domains_of
 from failover.status.times import is_current, seconds_of
 
-FORECAST_FRESH_S, FORECAST_USABLE_S = 120.0, 3600.0
-"""A forecast is renewed every 30 s, but more rarely in a large fleet. An older one is shown with its age, or not at all."""
+FORECAST_USABLE_S = 3600.0
+"""A forecast is renewed every 30 s, but more rarely in a large fleet. So it is always shown with its age."""
 REGIONS_NAMED = 3
 NO_FORECAST = "No current forecast of region losses: `failover survivability` makes one."
 PROVING_METHODS = {"region": "a drill", "application": "an application drill", "traffic": "a traffic drill"}
@@ -47,9 +47,7 @@ def _forecast(status: Status, *, application: str) -> str:
     if automatic:
         losses = f"{len(automatic)} of {total} region losses" if total > 1 else f"the loss of {automatic[0]}"
         clauses.insert(0, f"survives {losses} automatically")
-    sentence = "; ".join(clauses)
-    if clock.now() - seconds_of(outlook["at"]) > FORECAST_FRESH_S:
-        sentence += f", as of {age(outlook['at'])} ago"
+    sentence = f"{'; '.join(clauses)}, as of {age(outlook['at'])} ago"
     if len(automatic) < total:
         sentence += " (`failover survivability`)"
     return f"{sentence[0].upper()}{sentence[1:]}."
