@@ -21,7 +21,9 @@ from failover.status.outages import (
     automation_hold,
     awaits_late_replicas,
     describe_outage_end,
+    domains_of,
     failed_before_takeover,
+    lost_providers,
     move_command,
     provider_outage,
     refusals_of,
@@ -191,7 +193,9 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
         }[run["state"]]
     if held := automation_hold(status):
         only_warm_up = not (status["doubt"] or status["freeze"] or status["pause"])
-        return f"Automation {held}, so no traffic or replicas are moved. {by_hand if only_warm_up else ''}"
+        prepared = _pre_scaling_clause(status, outage)
+        effect = f"no traffic is moved{prepared}" if prepared else "no traffic or replicas are moved"
+        return f"Automation {held}, so {effect}. {by_hand if only_warm_up else ''}"
     adaptive = _describe_adaptive(status, outage, by_hand)
     if not outage.confirmed:
         return adaptive or (
@@ -240,11 +244,13 @@ def _last_run_error(status: Status, outage: OutagePlace) -> str:
 
 def _pre_scaling_clause(status: Status, outage: OutagePlace) -> str:
     """Returns a clause about pre-scaling, such as `; 4 replacement replicas are being prepared elsewhere`, or ""."""
-    rows = [
-        row
-        for row in status.get("preparations", ())
-        if row["domain"] == outage.domain or row["domain"].removeprefix("cluster/") in outage.clusters
-    ]
+    domains = {outage.domain, *(f"cluster/{name}" for name in outage.clusters)}
+    for lost in lost_providers(status).values():
+        if lost.intersection(outage.clusters):  # the regions of a lost provider are shown as one cause
+            domains.update(
+                *(domains_of(cluster) for cluster in status["clusters"] if cluster["name"] in lost)
+            )
+    rows = [row for row in status.get("preparations", ()) if row["domain"] in domains]
     if not (number := sum(row["replicas"] for row in rows)):
         return ""
     state = "ready" if all(row["ready"] >= row["replicas"] for row in rows) else "being prepared"

@@ -119,6 +119,18 @@ STORIES = [
         "failover evacuate region/north",
         id="two regions died",
     ),
+    pytest.param(
+        with_second_provider(lose(lose(healthy_fleet(), "north")))
+        | {"freeze": {"sentence": "2 regions look wrong", "regions": [], "since": at()}}
+        | {
+            "preparations": [
+                {"domain": f"region/{name}", "replicas": 2, "ready": 2} for name in ("north", "south")
+            ]
+        },
+        "OUTAGE: 1. provider … frozen, so no traffic is moved; 4 replacement replicas are ready elsewhere.",
+        "failover evacuate provider/alpha",
+        id="replacements were started before a freeze",
+    ),
     pytest.param(healthy_fleet(), "OK: all 3 clusters are healthy", "", id="all is well"),
     pytest.param(
         lose(healthy_fleet(), confirmed=False),
