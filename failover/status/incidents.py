@@ -44,9 +44,10 @@ def fold_incidents(
     failures = _failures_by_cause(causes, status)
     serious = {one.key for one in causes if one.severity is Severity.PAGE or one.key in failures}
     faults = _new_faults(causes, serious, [rows[name] for name in current])
-    for name in [name for name in current if _is_superseded(rows[name], faults, status)]:
-        rows[name] = as_ended(rows[name], status["at"])
-        del current[name]
+    for row in incidents:
+        if not row["ended_at"] and _is_superseded(row, faults, status):
+            rows[row["id"]] = as_ended(row, status["at"])
+            del current[row["id"]]
     known = _incidents_by_cause([rows[name] for name in current], status["at"])
     for cause in sorted(causes, key=lambda one: (one.key not in known, one.key not in serious)):
         related = (name for name in reversed(current) if _joins(cause, rows[name], current[name], status))
