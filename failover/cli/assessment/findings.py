@@ -7,6 +7,7 @@ from failover.cli.assessment.clusters import SeenCluster
 from failover.cli.assessment.forecast import DraftForecast
 from failover.cli.membership.application_names import ProposedName
 from failover.cli.membership.application_workloads import RunningWorkloads, by_cluster
+from failover.model.codec import digest
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import WorkloadRef
@@ -195,9 +196,11 @@ def _forbidden_lists(clusters: Sequence[SeenCluster]) -> Iterator[LookFinding]:
         effects = dict.fromkeys(
             UNKNOWN_WITHOUT.get(name, "endpoints and DNS names may be missing") for name in resources
         )
+        # The guide has created `failover-assess`, and an earlier look may have offered a role for other lists.
+        role = f"failover-assess-{digest(resources)[:6]}"
         yield LookFinding(
             code="forbidden",
             sentence=f"You may not list {', '.join(name.partition('.')[0] for name in resources)} in {join_abbreviated(names)}, "
             f"so {', and '.join(effects)}. To find out, have this role bound to your account:",
-            command=f"kubectl create clusterrole failover-assess --verb=list --resource={','.join(resources)}",
+            command=f"kubectl create clusterrole {role} --verb=list --resource={','.join(resources)}",
         )
