@@ -69,7 +69,7 @@ def history(
         typer.Option(
             "--since",
             metavar="WHEN",
-            help="Only from then on: 12h, 90d, 2026-10-01 or 2026-10-01T22:00 (UTC).",
+            help="Only from then on: 12h, 90d, today, yesterday, 04:55, 2026-10-01 or 2026-10-01T22:00 (UTC).",
         ),
     ] = None,
     incidents: Annotated[bool, typer.Option("--incidents", help="List incidents instead of runs.")] = False,
