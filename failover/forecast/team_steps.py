@@ -4,15 +4,14 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import field
 
+from failover.execution.runs.team_step_gate import deploys_template
 from failover.forecast.outcome import Obstacle
 from failover.forecast.people import WaitForPerson, WhyWaiting
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.plan import Plan
 from failover.model.policy import Application
-from failover.model.steps import ObjectStep
 from failover.model.team_steps import JobTemplate, MoveKind, StepDefinition, StepPlace, StepSite, TeamStep
 from failover.model.values import value_type
-from failover.policy.step_document import cron_job_of
 
 TemplatePlace = tuple[ApplicationName, ClusterName, JobTemplate]
 
@@ -124,10 +123,7 @@ def step_obstacles(
         if template is None or step.question:
             continue
         check = facts.check_of(step.application, step.cluster, template)
-        if check.obstacle and any(
-            isinstance(other, ObjectStep) and other.object == cron_job_of(template)
-            for other in plan.steps_in(step.cluster)
-        ):
+        if check.obstacle and deploys_template(plan, step):
             check = TemplateCheck(unread=f"CronJob {template} is not there until the failover creates it")
         if sentence := check.describe(step.name, step.cluster):
             yield (

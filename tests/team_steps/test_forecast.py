@@ -66,6 +66,8 @@ def test_a_template_that_cannot_be_read_is_unknown_and_a_known_obstacle_stays() 
         result = await survivability(fleet)
         assert (shop_in(result)["answer"], result["holds"], result["broken"]) == ("unknown", False, [])
         assert "503" in shop_in(result)["why"]
+        states = {row["objective"]: row["state"] for row in result["objective_results"]}
+        assert states == {"survives": "unknown", "rto": "unknown"}
 
         del fleet.clusters[SOUTH].step_jobs.obstacle
         fleet.clusters[SOUTH].step_jobs.uninstall(LOCK_TEMPLATE)
@@ -73,7 +75,7 @@ def test_a_template_that_cannot_be_read_is_unknown_and_a_known_obstacle_stays() 
         hide_templates(fleet, SOUTH)
         assert shop_in(await survivability(fleet))["answer"] == "no"
 
-    play(story, with_steps(LOCK, survives=DomainKind.REGION))
+    play(story, with_steps(LOCK, survives=DomainKind.REGION, rto_s=3600.0))
 
 
 def test_a_cluster_that_hangs_delays_the_forecast_only_once() -> None:

@@ -397,3 +397,17 @@ def test_a_question_with_a_timeout_fails_and_can_still_be_answered() -> None:
         story,
         with_steps(LOCK, step("go", "before", confirm="Go?", timeout="1m"), UNLOCK, mode=Mode.RECOMMEND),
     )
+
+
+def test_a_drain_does_not_stop_the_writes_for_a_promotion_that_cannot_run() -> None:
+    async def story(fleet: StepFleet) -> None:
+        fleet.clusters[SOUTH].step_jobs.uninstall(PROMOTE.job)
+        with pytest.raises(Refused, match=r"step-unready.*step promote cannot run in south-1"):
+            await fleet.begin("drain")
+        assert fleet.order() == []
+        await fleet.begin("drain", overrides=["step-unready"])
+        await fleet.until_waiting("promote")
+        await fleet.decide("confirm", "promote")
+        await fleet.until_published(SOUTH)
+
+    play(story, with_steps(*STORE))

@@ -306,6 +306,8 @@ class Commands:
             await self._context.releases.read_files()
         wanted = plan_request(self._context, request, caller.actor)
         await self._refresh()
+        if wanted.run_kind in (RunKind.DRAIN, RunKind.FAILBACK):
+            await self._context.step_templates.refresh_briefly(self._context.policy)
         await require_secrets(self._context, wanted, request.secrets, only_shown=request.looks)
         asked = await self._ask(wanted.sources) if not wanted.assume_down else ()
         judgement = await self._judgement()

@@ -605,6 +605,7 @@ class Context:
             owned_objects=self.ledger.owned,
             deletions=self.releases.deletions.ordered,
             step_ledgers=self.history.step_ledgers,
+            step_obstacles={place: check.obstacle for place, check in self.step_templates.checks.items()},
             databases=self.databases.states(now),
         )
 

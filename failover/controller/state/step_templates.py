@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from itertools import groupby
 from math import inf
 
@@ -14,7 +15,7 @@ from failover.model.policy import Policy
 
 CHECK_EVERY_S, RECHECK_S = 120.0, 15.0
 """A check takes four requests. One that found an obstacle, or got no answer, is repeated sooner."""
-ANSWER_TIMEOUT_S = 10.0
+ANSWER_TIMEOUT_S, COMMAND_PATIENCE_S = 10.0, 2.0
 CHECKS_AT_ONCE = 4
 """In each cluster."""
 TIMED_OUT = TemplateCheck(unread="the cluster did not answer in time")
@@ -54,6 +55,13 @@ class StepTemplates:
                 self._due_mono[place] = now + (CHECK_EVERY_S if answer == TemplateCheck() else RECHECK_S)
         self.checks = checks
         self._due_mono = {place: at for place, at in self._due_mono.items() if place in checks}
+
+    async def refresh_briefly(self, policy: Policy) -> None:
+        """For a command that moves clients. If a cluster is slow, the last answers stay."""
+        if any(template_places(policy)):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(COMMAND_PATIENCE_S):
+                    await self.refresh(policy)
 
     async def under(self, proposed: Policy, active: Policy) -> Mapping[TemplatePlace, TemplateCheck]:
         """The checks for a proposed policy. A viewer may send one, so only namespaces in use are asked."""

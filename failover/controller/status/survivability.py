@@ -50,7 +50,7 @@ def survivability_row(found: Survivability, rto: Sequence[Allowance] = ()) -> di
         **({"rto": rto_rows} if rto else {}),
         "reserve": list(_reserve_rows(found)),
         "objectives": len(found.promises) + len(rto),
-        "objective_results": [*_survives_results(found), *map(_rto_result, rto_rows)],
+        "objective_results": [*_survives_results(found), *(_rto_result(row, found) for row in rto_rows)],
         "holds": not found.broken
         and all(row["holds"] for row in rto_rows)
         and not found.unshown
@@ -139,14 +139,20 @@ def _survives_results(found: Survivability) -> Iterator[dict[str, Any]]:
         }
 
 
-def _rto_result(row: Mapping[str, Any]) -> dict[str, Any]:
+def _rto_result(row: Mapping[str, Any], found: Survivability) -> dict[str, Any]:
+    unknown = [
+        f"loss of {outcome.domains[0]}: {forecast.why}"
+        for outcome in found.outcomes
+        for forecast in outcome.forecasts
+        if forecast.application == row["application"] and forecast.answer is ForecastAnswer.UNKNOWN
+    ]
     return {
         "application": row["application"],
         "objective": "rto",
         "value": exact_duration(row["rto_s"]),
-        "state": "met" if row["holds"] else "missed",
+        "state": "missed" if not row["holds"] else "unknown" if unknown else "met",
         "needs_person": row["needed_s"] is None,
-        "why": "" if row["holds"] else row["sentence"],
+        "why": next(iter(unknown), "") if row["holds"] else row["sentence"],
     }
 
 

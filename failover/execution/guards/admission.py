@@ -31,6 +31,7 @@ from failover.execution.guards.rules import RULES, refuse
 from failover.execution.guards.shed_rules import plan_shed_refusals
 from failover.execution.guards.suspension_rules import order_refusals
 from failover.execution.runs.fold import AUTOMATION
+from failover.execution.runs.team_step_gate import deploys_template
 from failover.model.drills import DRILL_PREFIX
 from failover.model.ids import ApplicationName, DomainKind, RunId
 from failover.model.plan import ApplicationPlan, Plan, RunKind
@@ -273,6 +274,7 @@ def _application_refusals(
             yield from app_failback_refusals(name, plan, situation, waits=waits)
     yield from _single_writer_refusals(application, plan, situation, automatic)
     yield from _no_target_refusals(part, plan)
+    yield from _unready_step_refusals(name, plan, situation)
     yield from _share_per_step_refusals(part, plan, situation)
     yield from plan_shed_refusals(part, plan, situation, automatic=automatic)
     for row in part.sheds:
@@ -311,6 +313,24 @@ def _single_writer_refusals(
             *(f"workload={ref}" for ref in moved),
             application=application.name,
         )
+
+
+def _unready_step_refusals(name: ApplicationName, plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
+    """A planned move must not stop the source's writes, and then wait for a Job that cannot be created.
+
+    After a loss the move begins anyway, since a person can still do that step by hand.
+    """
+    if plan.answers_loss or plan.run_kind is RunKind.OWED_STEPS:
+        return
+    for step in plan.team_steps:
+        template = step.definition.job
+        if step.application != name or template is None or step.is_in_lost_source or step.job_was_sent:
+            continue
+        obstacle = situation.step_obstacles.get((name, step.cluster, template))
+        if obstacle and step.definition.stops_on_failure and not deploys_template(plan, step):
+            yield refuse(
+                "step-unready", f"step {step.name} cannot run in {step.cluster}: {obstacle}", application=name
+            )
 
 
 def _no_target_refusals(part: ApplicationPlan, plan: Plan) -> Iterator[Refusal]:

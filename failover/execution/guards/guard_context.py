@@ -19,6 +19,7 @@ from failover.model.replication import DatabaseState
 from failover.model.service import ServiceHealth
 from failover.model.step_ledger import StepLedgers
 from failover.model.suspensions import Suspensions
+from failover.model.team_steps import JobTemplate
 from failover.model.time import Now
 from failover.model.values import replace, value_type
 from failover.model.verdict import Judgement
@@ -95,6 +96,10 @@ class GuardContext:
     suspensions: Suspensions = field(default_factory=dict)
     withheld: WithheldValues = field(default_factory=dict)
     step_ledgers: StepLedgers = field(default_factory=dict)
+    step_obstacles: Mapping[tuple[ApplicationName, ClusterName, JobTemplate], str] = field(
+        default_factory=dict
+    )
+    """Why a step's Job could not be created in a cluster."""
 
     def has_single_writer(self, workload: Workload) -> bool:
         """Whether two replicas of it must never run at once."""

@@ -9,7 +9,10 @@ from collections.abc import Iterator
 
 from failover.model.ids import StepId
 from failover.model.journal import Run, StepProgress, StepState
+from failover.model.plan import Plan
+from failover.model.steps import ObjectStep
 from failover.model.team_steps import StepResult, TeamStep
+from failover.policy.step_document import cron_job_of
 
 NEEDED_STEP_FAILED = "needed-step-failed"
 IN_FLIGHT = (StepState.INTENDED, StepState.EFFECTED)
@@ -80,3 +83,10 @@ def _took_effect(run: Run, name: StepId) -> bool:
 def asks_person(run: Run, step: TeamStep) -> bool:
     """Whether the step, once its turn has come, waits for `failover step confirm`."""
     return bool(step.question) and not step.is_in_lost_source and not is_answered(run, step)
+
+
+def deploys_template(plan: Plan, step: TeamStep) -> bool:
+    """Whether the plan itself puts the step's CronJob into its cluster."""
+    template = step.definition.job
+    objects = (other.object for other in plan.steps_in(step.cluster) if isinstance(other, ObjectStep))
+    return template is not None and cron_job_of(template) in objects

@@ -91,6 +91,7 @@ NOT_SIMULATED = {
     "runs-twice": "random simulations rarely isolate the cluster that runs the CronJob, so a saved story tests this safety rule",
     "moved-on": "this safety rule never refuses a change, so the simulation has no refusals to count",
     "version": "this safety rule triggers only if a cluster missed a deploy and also rejects an object",
+    "step-unready": "every simulated cluster has the templates of steps",
     "older-controller": "all simulated controllers run the same release",
     "name-changes": "no seed has enough relapses, so a story tests this safety rule",
     "by-hand": "a refused suspension or restore opens no run, so the simulation has no refusals to count",
