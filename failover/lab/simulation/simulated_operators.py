@@ -6,7 +6,7 @@ from random import Random
 
 from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import steps_awaiting_person
-from failover.model.journal import Run, RunState
+from failover.model.journal import Run, RunState, StepDecided
 from failover.model.step_ledger import NO_STEPS
 
 from .fleet import BATCH, WEB
@@ -172,11 +172,13 @@ async def keep_answering_steps(world: SimulatedWorld, seed: int) -> None:
             fact = steps.record(DONE, step.name, step.move.sources[0])
         else:
             continue
-        steps.answered_at = world.mono
+        earlier_at, steps.answered_at, entries = steps.answered_at, world.mono, len(world.disk.journal)
         asked = {"application": SHOP, "step": step.name, "cluster": step.cluster, "decision": decision}
         answer = await world.command("step", **asked, reason="looked into it")
-        if answer.get("refused") or answer.get("error") == "no controller answers":
+        was_taken = any(isinstance(line.entry, StepDecided) for line in world.disk.journal[entries:])
+        if "error" in answer and not was_taken:
             steps.facts.remove(fact)
+            steps.answered_at = earlier_at
 
 
 def _approving_command(context: Context, run: Run) -> str:
