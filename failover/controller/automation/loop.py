@@ -20,8 +20,8 @@ from failover.controller.automation.jobs import DueWork, JobRunner
 from failover.controller.automation.manual_evacuation import with_evacuate_command
 from failover.controller.automation.outage_planner import OutagePlanner
 from failover.controller.automation.outages import RECONSIDER_S, Outage, OutageFinder
-from failover.controller.automation.owed_steps import OwedSteps
 from failover.controller.automation.pending_objects import PendingObjects
+from failover.controller.automation.pending_steps import OwedSteps
 from failover.controller.automation.prescaling import PreScalingJob
 from failover.controller.automation.standby import standby_moves
 from failover.controller.automation.suspending import AddressSuspender

@@ -4,7 +4,7 @@ from failover.controller.decisions.open_run import open_run
 from failover.controller.decisions.verbs import Verbs, verb
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
-from failover.controller.state.owed_steps import owed_plan
+from failover.controller.state.pending_steps import owed_plan
 from failover.execution.runs.step_gate import steps_awaiting_person
 from failover.execution.runs.team_step_gate import IN_FLIGHT, failed_by_itself
 from failover.model import api

@@ -3,7 +3,7 @@
 import shlex
 
 from failover.controller.state.context import Context
-from failover.controller.state.owed_steps import owed_obstacle
+from failover.controller.state.pending_steps import owed_obstacle
 from failover.execution.runs.next_command import command_line
 from failover.execution.runs.step_gate import steps_awaiting_person
 from failover.execution.runs.step_rows import decision_command, step_row, step_rows

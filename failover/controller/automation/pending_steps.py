@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from failover.controller.automation.attempts import Attempts
 from failover.controller.automation.jobs import AutomationJob, Proposal
 from failover.controller.state.context import Context
-from failover.controller.state.owed_steps import owed_obstacle, owed_plan
+from failover.controller.state.pending_steps import owed_obstacle, owed_plan
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.step_ledger import StepRecord
 
