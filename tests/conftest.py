@@ -50,6 +50,7 @@ from .servers.tiers import (
     RENDERERS,
     REQUIRE,
     TIERS,
+    VALKEY,
     Tier,
     find_nginx,
     servers_required,
@@ -72,6 +73,7 @@ TIER_OF_FIXTURE = {
     "older_kubernetes_tier": OLDER_KUBERNETES,
     "kubectl": KUBECTL,
     "renderers": RENDERERS,
+    "valkey_tier": VALKEY,
     "promtool": PROMTOOL,
     "nginx": NGINX,
     "alertmanager_tier": ALERTMANAGER,
@@ -288,6 +290,12 @@ def observers_tier() -> None:
 def others_tier() -> None:
     """For a test that runs octoDNS or ministack."""
     require_tier(OTHERS)
+
+
+@pytest.fixture(scope="session")
+def valkey_tier() -> None:
+    """For a test that starts Valkey servers."""
+    require_tier(VALKEY)
 
 
 def _mixed(factory: pytest.TempPathFactory, primary: str) -> Iterator[MixedPair]:

@@ -1,4 +1,4 @@
-"""Programs that the tests take from conda-forge: Helm, Kustomize, and the servers of an older Kubernetes.
+"""Programs that the tests take from conda-forge: Helm, Kustomize, Valkey, and the servers of an older Kubernetes.
 
 `make test-all` installs them once into the cache, with micromamba. Run this file as `python -m tests.servers.conda` to do only
 that; it prints the folder to put on the PATH.
@@ -53,6 +53,7 @@ RENDERERS = Bundle(
     name="renderers", packages=("kubernetes-helm=4.2", "kustomize=5.8"), programs=("helm", "kustomize")
 )
 ACTIONLINT = Bundle(name="actionlint", packages=("actionlint=1.7",), programs=("actionlint",))
+VALKEY = Bundle(name="valkey", packages=("valkey-server=9.0",), programs=("valkey-server", "valkey-cli"))
 OLDER_SERVERS = Bundle(
     name="kubernetes",
     packages=(f"kubernetes-server={OLDER_KUBERNETES}",),
@@ -62,14 +63,15 @@ OLDER_SERVERS = Bundle(
 
 def install_missing() -> bool:
     """Install every bundle that is missing; say whether all are there."""
-    for bundle in (RENDERERS, OLDER_SERVERS):
+    bundles = (RENDERERS, OLDER_SERVERS, VALKEY)
+    for bundle in bundles:
         if not bundle.found():
             print(f"micromamba create {' '.join(bundle.packages)}: into {bundle.folder()}.", file=sys.stderr)
             try:
                 bundle.install()
             except (OSError, subprocess.SubprocessError) as error:
                 print(f"{', '.join(bundle.packages)} could not be installed: {error}", file=sys.stderr)
-    return bool(RENDERERS.found() and OLDER_SERVERS.found())
+    return all(bundle.found() for bundle in bundles)
 
 
 if __name__ == "__main__":

@@ -133,6 +133,13 @@ def renderers_problem() -> str | None:
     return f"Helm and Kustomize are not installed: {_BY_MICROMAMBA}"
 
 
+def valkey_problem() -> str | None:
+    """What keeps the recipe for Valkey from running."""
+    if conda.VALKEY.found():
+        return None
+    return f"Valkey's server and client are not installed: {_BY_MICROMAMBA}"
+
+
 def older_kubernetes_problem() -> str | None:
     """What keeps the second control plane of a fleet from running the older Kubernetes."""
     if conda.OLDER_SERVERS.found():
@@ -243,6 +250,7 @@ OLDER_KUBERNETES = Tier(
     problem=older_kubernetes_problem,
 )
 RENDERERS = Tier(name="renderers", title="Helm and Kustomize", problem=renderers_problem)
+VALKEY = Tier(name="valkey", title="Valkey, for the recipe of steps", problem=valkey_problem)
 PATRONI = Tier(name="patroni", title="Patroni with PostgreSQL", problem=patroni_problem)
 PROMTOOL = Tier(name="promtool", title="Prometheus and promtool", problem=promtool_problem)
 ALERTMANAGER = Tier(name="alertmanager", title="Alertmanager, as a receiver", problem=alertmanager_problem)
@@ -284,5 +292,6 @@ TIERS: tuple[Tier, ...] = (
     OLDER_KUBERNETES,
     KUBECTL,
     RENDERERS,
+    VALKEY,
     AXE,
 )

@@ -41,13 +41,18 @@ NGINX_FILES = {
 
 @dataclass(frozen=True, kw_only=True)
 class ProgramImage:
-    """An image that holds one program and its libraries. `name` is without a registry's host."""
+    """An image that holds one program and its libraries. `name` is without a registry's host.
+
+    `copies` and `links`: further files, and symbolic links, by their path in the image.
+    """
 
     name: str
     program: Path
     arguments: tuple[str, ...] = ()
     files: Mapping[str, str] = field(default_factory=dict)
     options: tuple[str, ...] = ("--config.user", "65532:65532")
+    copies: Mapping[str, Path] = field(default_factory=dict)
+    links: Mapping[str, str] = field(default_factory=dict)
 
 
 def _program_images() -> list[ProgramImage]:
@@ -70,14 +75,17 @@ def _program_images() -> list[ProgramImage]:
 
 def built_images() -> dict[str, str]:
     """Every image's name in the registry, with its OCI layout as `FOLDER:TAG`. Builds what is missing."""
-    found = {}
-    with alone(programs.FOLDER):
-        for image in _program_images():
-            layout = programs.FOLDER / "images" / sha256(repr(image).encode()).hexdigest()[:12]
-            if not layout.exists():
-                _build_program_image(image, layout)
-            found[image.name] = f"{layout}:1"
+    found = {image.name: program_layout(image) for image in _program_images()}
     return found | dict.fromkeys((name.partition("/")[2] for name in (IMAGE, NEXT_IMAGE)), failover_layout())
+
+
+def program_layout(image: ProgramImage) -> str:
+    """The image as `FOLDER:TAG`. Builds it if it is missing."""
+    layout = programs.FOLDER / "images" / sha256(repr(image).encode()).hexdigest()[:12]
+    with alone(programs.FOLDER):
+        if not layout.exists():
+            _build_program_image(image, layout)
+    return f"{layout}:1"
 
 
 def failover_layout() -> str:
@@ -141,16 +149,18 @@ def _build_program_image(image: ProgramImage, layout: Path) -> None:
     with tempfile.TemporaryDirectory(dir=layout.parent) as work:
         root, layer, new = Path(work, "root"), Path(work, "layer.tar"), Path(work, "layout")
         inside = f"usr/local/bin/{image.program.name}"
-        copies = {inside: image.program} | {
+        copies = {inside: image.program, **image.copies} | {
             str(library).removeprefix(str(programs.UNPACKED))[1:]: library
             for library in _libraries(image.program)
         }
-        for name in (*copies, *image.files):
+        for name in (*copies, *image.files, *image.links):
             (root / name).parent.mkdir(parents=True, exist_ok=True)
         for name, source in copies.items():
             shutil.copy(source, root / name)
         for name, text in image.files.items():
             (root / name).write_text(text)
+        for name, target in image.links.items():
+            (root / name).symlink_to(target)
         run_builder(["chmod", "-R", "a+rX", str(root)])
         (root / "tmp").mkdir()
         (root / "tmp").chmod(0o1777)

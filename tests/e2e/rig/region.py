@@ -125,6 +125,10 @@ class Region:
         for content in self.folder.glob("lib/volumes/*/*"):
             shutil.rmtree(content) if content.is_dir() else content.unlink()
 
+    def in_network(self, line: str) -> str:
+        """The command line that runs `line` in this region's network, where it is cut off with the region."""
+        return f"nsenter --target {self._first_pid()} --net {line}"
+
     def has_address(self, address: str) -> bool:
         return address == self.node_address or address in balancer_addresses(self.number)
 

@@ -1,4 +1,7 @@
-"""A client that sends numbers to an application by its DNS name, and prints each acknowledged one as JSON: `writer.py DNS_NAME`."""
+"""A client that sends numbers to an application by its DNS name, and prints each acknowledged one as JSON.
+
+`writer.py DNS_NAME [FIRST_NUMBER [ADDRESS]]`. With an address, it is a client whose cached answer never expires.
+"""
 
 import itertools
 import json
@@ -10,10 +13,11 @@ from http.client import HTTPConnection, HTTPException
 EVERY_S, TIMEOUT_S = 0.5, 5.0
 
 
-def main(host: str) -> None:
-    for number in itertools.count(1):
-        with suppress(OSError, HTTPException), closing(HTTPConnection(host, timeout=TIMEOUT_S)) as connection:
-            connection.request("POST", f"/{number}")
+def main(host: str, first_number: str = "1", address: str = "") -> None:
+    for number in itertools.count(int(first_number)):
+        connection = HTTPConnection(address or host, timeout=TIMEOUT_S)
+        with suppress(OSError, HTTPException), closing(connection):
+            connection.request("POST", f"/{number}", headers={"Host": host})
             if (answer := connection.getresponse()).status == 200:
                 print(
                     json.dumps({"number": number, "region": answer.headers["Region"], "at": time.time()}),
@@ -23,4 +27,4 @@ def main(host: str) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(*sys.argv[1:])
