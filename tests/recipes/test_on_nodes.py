@@ -34,7 +34,8 @@ def confirm_as_offered(cart: Cart, step: str) -> float:
     _, command = offered(cart.fleet, f"failover step confirm cart {step}")
     offered_at = time.time()
     print(cart.fleet.laptop.type("failover status", 0, 1, 2, 3))
-    print(f"$ {command}\n{cart.fleet.laptop.type(command)}")
+    line = command.replace("TEXT", "'as the guide says'")
+    print(f"$ {line}\n{cart.fleet.laptop.type(line)}")
     return offered_at
 
 

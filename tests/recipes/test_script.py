@@ -93,9 +93,8 @@ def pair(valkey_tier: None, tmp_path: Path) -> Iterator[Pair]:
 def test_a_planned_move_waits_for_the_last_write_and_each_step_can_be_repeated(pair: Pair) -> None:
     east, west = pair
     assert east.ask("config", "set", "min-replicas-max-lag", "60") == "OK"
-    west.server.kill()
-    west.start()
     east.until(lambda: east.takes("second"), "write")
+    west.until(lambda: "second" in west.values(), "replicated write")
     assert west.ask("client", "pause", "60000", "write") == "OK"
     assert east.takes("last")
     stop = east.process("stop-writes", **PLANNED)
