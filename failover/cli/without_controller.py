@@ -64,7 +64,7 @@ from failover.supervision import cancel_and_wait, start_task
 STATUS_EVERY_S = 1.0
 WRITES_MAX = 3
 """How many times a command tries to write the last status of its run, if something else was written meanwhile."""
-RUN_VERBS = frozenset({"start", "apply", "approve", "resume-run", "abort"})
+RUN_VERBS = frozenset({"start", "apply", "approve", "resume-run", "abort", "step"})
 OPERATOR_VERBS = frozenset({"pause", "resume", "ack", "cordon", "uncordon"})
 POLICY_VERBS = frozenset(
     {
@@ -276,7 +276,7 @@ class StandaloneCommand:
         return run is not None and is_automatic(run.actor)
 
     async def _finish(self, controller: Controller, run_id: RunId) -> str:
-        """Carry the run on until it ends or halts."""
+        """Carry the run on until it ends, halts, or only waits for a person, whose command needs the lease."""
         context = controller.context
         with open_reader(self._place.state) as reader:
             follower = RunFollower(
@@ -298,6 +298,10 @@ class StandaloneCommand:
                                 "  (automation started this run, so it needs a running controller; only "
                                 "runs that you start work without a controller)"
                             )
+                    if follower.rest and run.state.final:
+                        await self._finish(controller, RunId(follower.rest))
+                    return run.state.value
+                if follower.needs_decision:
                     return run.state.value
                 if not context.leadership.acting(context.now()):
                     raise Stop(
@@ -375,6 +379,8 @@ async def _write_into_status(store: Store, seen: Status, epoch: Epoch) -> None:
         "runs": seen["runs"],
         "looked_at": seen["at"],
     }
+    if "steps" in seen:
+        document["steps"] = seen["steps"]
     await store.cas(STATUS_KEY, found[0], canonical_json(document), epoch=epoch)
 
 

@@ -10,6 +10,8 @@ from failover.cli.exit_codes import Stop
 from failover.cli.render import print_message
 from failover.cli.views.journal_text import JournalFormatter
 from failover.cli.views.outcome import OUTCOME_PREFIXES, Row, print_outcome
+from failover.model.reasons import STEP_WAITS
+from failover.model.text import one_line
 
 if TYPE_CHECKING:
     from failover.model.journal import Run
@@ -36,6 +38,10 @@ class RunFollower:
         self._waited = ""
         self.closed = ""
         self.halted = ""
+        self.rest = ""
+        """The run in which this one's waiting applications continue."""
+        self.needs_decision = False
+        """Nothing more happens until a person decides about a step."""
 
     @property
     def quiet_s(self) -> float:
@@ -46,7 +52,8 @@ class RunFollower:
         """Write the new entries."""
         from failover.execution.runs.outcome import changes_made
 
-        for row in self._reader.entries(after=self._seen, run=self.run):
+        rows = self._reader.entries(after=self._seen, run=self.run)
+        for row in rows:
             self._seen = row["sequence"]
             self._news_at = time.monotonic()
             event = row["entry"]
@@ -64,6 +71,10 @@ class RunFollower:
                 self.halted = ""
             elif event["kind"] == "run-closed":
                 self.closed = event["state"]
+            elif event["kind"] == "run-narrowed":
+                self.rest = event["rest"]
+        if rows and self._formatter.has_team_steps(self.run):
+            self._announce_waiting_steps()
         if time.monotonic() - self._wrote_at > QUIET_S and not self.closed:
             self._wrote_at = time.monotonic()
             waits_for = self._waits_for()
@@ -74,9 +85,30 @@ class RunFollower:
                 )
                 print_message(f"          {waits_for}")
 
+    def _announce_waiting_steps(self) -> None:
+        from failover.execution.runs.run_splits import only_waits_for_person
+        from failover.execution.runs.step_rows import step_rows
+        from failover.status.of_steps import request_to_person
+
+        run = _run_named(self._reader, self.run)
+        steps = step_rows(run)
+        requests = [request_to_person(steps, step) for step in steps if step["needs_person"]]
+        self.needs_decision = only_waits_for_person(run)
+        if (
+            not self.needs_decision
+        ):  # cleanups or other applications go on, and `waits_for` names the step meanwhile
+            return
+        for request in requests:
+            print_message(one_line(request.sentence))
+            for command in request.commands:
+                print_message(f"  `{command}`")
+        print_message(
+            f"run {self.run} stays open, and goes on with your decision. Details: `failover step list`"
+        )
+
 
 def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bool = False) -> int:
-    """Show a run's progress until it ends, halts or loses its controller. Returns the exit code of the command.
+    """Show a run's progress until it ends, halts, needs a decision or loses its controller. Returns the exit code.
 
     `after`: skip journal entries up to this number. `verb`: the user's command, such as `abort`. `strict`: fail if a change
     stays pending because a cluster does not answer.
@@ -90,8 +122,13 @@ def follow(place: Place, run: str, *, after: int = 0, verb: str = "", strict: bo
         try:
             while True:
                 follower.poll()
+                if follower.closed and follower.rest:
+                    code = end_of_first_part(reader, run, strict=strict)
+                    return follow(place, follower.rest, verb=verb, strict=strict) or code
                 if follower.closed:
                     return end_of_run(reader, run, verb=verb, strict=strict)
+                if follower.needs_decision:
+                    return exit_codes.PARTIAL
                 if follower.halted and follower.quiet_s > HALTED_S:
                     print_message(halted_run_advice(run, follower.halted))
                     return exit_codes.PARTIAL
@@ -176,13 +213,21 @@ def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
     return outcome_row(outcome_of(run.plan, run, strict=strict))
 
 
+def end_of_first_part(reader: "StoreReader", name: str, *, strict: bool) -> int:
+    """Like `end_of_run`, for a run that another one continues. What that run does is not missing."""
+    missing = outcome_of_run(reader, name, strict=strict)["missing"]
+    if all(shortfall["code"] == STEP_WAITS for shortfall in missing):
+        return exit_codes.DONE
+    return end_of_run(reader, name, verb="", strict=strict)
+
+
 def end_of_run(reader: "StoreReader", name: str, *, verb: str, strict: bool) -> int:
     """Say how a run ended. Returns the exit code; an aborted run is a success for `failover abort`."""
     outcome = outcome_of_run(reader, name, strict=strict)
     if verb == "abort" and outcome["state"] == "aborted":
         print_message(f"run {name}: aborted")
         return exit_codes.DONE
-    if outcome["state"] == "halted":  # the follower has said how to go on
+    if outcome["state"] in ("halted", "running"):  # the follower has said how to go on
         return exit_codes.PARTIAL
     code = print_outcome(
         outcome, head=f"run {name}: {OUTCOME_PREFIXES.get(outcome['state'], outcome['state'])}"
