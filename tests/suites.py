@@ -89,6 +89,7 @@ LONG = (
 NODES = ("databases/test_on_nodes.py", "e2e/", "install/", "recipes/test_on_nodes.py")
 LABS = (
     "cli/test_following.py",
+    "team_steps/test_commands.py",
     "cli/test_long_running.py",
     "cli/test_without_a_controller.py",
     "crashpoints/",
@@ -179,6 +180,7 @@ SLOWEST = (
     "simulation/test_requests_by_name.py",
     "simulation/test_saved_and_harmed.py",
     "simulation/test_seeds.py",
+    "simulation/test_team_steps.py::test_a_leader_that_dies",
     "store/test_full_disk_under_a_controller.py",
     "switches/test_commands.py",
     "switches/test_dials.py",
