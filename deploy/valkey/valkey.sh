@@ -75,7 +75,7 @@ promote() {
   ask "$HERE" replicaof no one
   need_replicas $ALONE
   is_primary "$HERE" || fail "this server has restarted as a replica"
-  say "this server is the primary"
+  say "the server in ${FAILOVER_TARGET:-this cluster} is the primary"
 }
 
 follow() {

@@ -58,6 +58,7 @@ RUN_ELSEWHERE = {
             "--from-literal PEER=WEST_ADDRESS"
         ),
         "kubectl --context east -n cart create job first-promotion --from cronjob/valkey-promote",
+        "kubectl --context east -n cart create job write-alone --from cronjob/valkey-promote",
     ),
     "It needs an installation. tests/install or tests/e2e types it.": (
         "failover uninstall --with-data",

@@ -1,12 +1,15 @@
 """The recipe on real nodes: Valkey in two regions, the application `cart` beside it, and clients that write through it."""
 
+import itertools
 import json
 import os
 import re
 import signal
 import sys
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
+from datetime import datetime
 from pathlib import Path
 
 from tests.docs.pages import commands_of
@@ -49,7 +52,6 @@ def valkey_image() -> images.ProgramImage:
 class Cart:
     def __init__(self, fleet: Fleet) -> None:
         self.fleet, self.east, self.west = fleet, fleet.regions["east"], fleet.regions["west"]
-        self._clients = len(list(fleet.laptop.home.glob("writes-*.jsonl")))
 
     def set_up(self) -> None:
         """Types the guide's commands, with the recipe's files as they are."""
@@ -58,7 +60,9 @@ class Cart:
         for name in ("objects.yaml", "valkey.sh"):
             laptop.write(name, (RECIPE / name).read_text())
         laptop.write("password", PASSWORD)
-        apply, script, secret, promote = (line for line in commands_of(PAGE) if line.startswith("kubectl "))
+        apply, script, secret, promote, *_ = (
+            line for line in commands_of(PAGE) if line.startswith("kubectl ")
+        )
         for region in (self.east, self.west):
             region.kubectl("create namespace cart")
             for line in (apply, script):
@@ -103,22 +107,87 @@ class Cart:
             ),
         )
 
-    @contextmanager
-    def client(self, *, cached: Region | None = None, inside: Region | None = None) -> Iterator["Client"]:
-        """A client that uses the DNS name, or else keeps the address of `cached`."""
-        self._clients += 1
-        log = self.fleet.laptop.write(f"writes-{self._clients}.jsonl", "")
-        arguments = (
-            f"{HOST} {self._clients * NUMBERS_PER_CLIENT} {cached.ingress_address() if cached else ''}"
+    def jobs(self, region: Region, since: float) -> list[str]:
+        """For each Job that failover has created in the region, the name of its step."""
+        jobs = [job["metadata"] for job in region.get("-n cart jobs -l failover/application=cart")["items"]]
+        recent = (
+            job for job in jobs if datetime.fromisoformat(job["creationTimestamp"]).timestamp() >= since
         )
+        return sorted(job["name"].rsplit("-", 2)[0] for job in recent)
+
+    def move_leader_to(self, region: Region) -> None:
+        """Stops the other controllers for a moment, so that the region's loss also needs a new leader."""
+        if self.fleet.leader() == region.name:
+            return
+        others = [other for other in self.fleet.regions.values() if other is not region]
+        for other in others:
+            other.kubectl("-n failover scale statefulset/failover-controller --replicas 0")
+        self.fleet.wait_for(
+            f"{region.name} to lead",
+            lambda: (
+                f'"holder": "{region.name}-' in self.fleet.laptop.attempt("failover status -o json").stdout
+            ),
+        )
+        for other in others:
+            other.kubectl("-n failover scale statefulset/failover-controller --replicas 1")
+        for other in others:
+            other.kubectl("-n failover rollout status statefulset/failover-controller --timeout 300s")
+        self.fleet.wait_until_calm(with_standbys=True)
+
+    @contextmanager
+    def writing(self) -> Iterator["Clients"]:
+        """Clients write from a calm fleet on. Afterwards the fleet is calm again, and both servers have the same data."""
+        self.fleet.wait_until_calm(with_standbys=True)
+        with ExitStack() as running:
+            yield Clients(self, running)
+        self.fleet.wait_until_calm(with_standbys=True)
+        assert self.numbers(self.west) == self.numbers(self.east) != set()
+
+
+class Clients:
+    """One client follows the DNS name. Two never drop their cached address, one for each region."""
+
+    def __init__(self, cart: Cart, running: ExitStack) -> None:
+        self._cart, self._running, self.began = cart, running, time.time()
+        self._clients: list[Client] = []
+        self.by_name = self.add()
+        self.add(cached=cart.west)
+        self.wait_for_writes(cart.east, client=self.add(cached=cart.east))
+        self.wait_for_writes(cart.east)
+
+    def add(self, *, cached: Region | None = None, inside: Region | None = None) -> "Client":
+        """Starts a client. If it is `inside` a region, it is cut off with that region."""
+        laptop = self._cart.fleet.laptop
+        number = len(list(laptop.home.glob("writes-*.jsonl"))) + 1
+        log = laptop.write(f"writes-{number}.jsonl", "")
+        arguments = f"{HOST} {number * NUMBERS_PER_CLIENT} {cached.ingress_address() if cached else ''}"
         line = f"sh -c 'exec {sys.executable} -m tests.e2e.rig.inside.writer {arguments} >{log}'"
-        process = self.fleet.laptop.start(inside.in_network(line) if inside else line)
+        process = laptop.start(inside.in_network(line) if inside else line)
         writer = until("the client's start", lambda: child_of(process.pid), every_s=0.1)
-        try:
-            yield Client(log)
-        finally:
-            os.kill(writer, signal.SIGKILL)
-            process.communicate()
+        self._running.callback(process.communicate)
+        self._running.callback(os.kill, writer, signal.SIGKILL)
+        self._clients.append(Client(log))
+        return self._clients[-1]
+
+    def wait_for_writes(self, region: Region, since: float = 0.0, client: "Client | None" = None) -> Write:
+        """Waits for ten writes of one client in the region, by default by the DNS name. Returns the first."""
+        writer = client or self.by_name
+        self._cart.fleet.wait_for(f"writes in {region.name}", lambda: len(writer.writes(region, since)) >= 10)
+        return writer.writes(region, since)[0]
+
+    def writes(self, region: Region | None = None, since: float = 0.0) -> list[Write]:
+        writes = (write for client in self._clients for write in client.writes(region, since))
+        return sorted(writes, key=lambda write: write.at)
+
+    def regions_in_order(self) -> list[str]:
+        """The regions that acknowledged writes, one after the other. Two primaries at once would alternate here."""
+        return [region for region, _ in itertools.groupby(write.region for write in self.writes())]
+
+    def lacking_in(self, region: Region) -> set[Write]:
+        """The acknowledged writes that this region's Valkey does not have."""
+        writes = self.writes()
+        numbers = self._cart.numbers(region)
+        return {write for write in writes if write.number not in numbers}
 
 
 class Client:
