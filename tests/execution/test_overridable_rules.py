@@ -18,9 +18,9 @@ FIRM = {
     *("own-names", "unknown-endpoint", "never-empty", "suspended"),
     *("order", "absolute", "stale-plan", "off-plan", "hypothetical"),
     *("halted", "aborted", "no-evidence", "absence", "due-elsewhere"),
-    *("one-writer", "discard"),
+    *("one-writer", "discard", "steps-first"),
 }
-"""Who leads, what is not ours, what makes a change exact, and what keeps a database's data."""
+"""Who leads, what is not ours, what makes a change exact, and what keeps a store's data. A step is passed by `step skip`."""
 
 
 def refusals_in_the_source() -> Iterator[tuple[str, str, bool]]:

@@ -15,7 +15,16 @@ from tests.support.shop import Shop
 WARNING = "using the controller's policy, not the one in"
 SET_UP = {"init", "join", "unjoin", "rotate-tokens", "install", "uninstall", "run"}
 """These write the folder or start from it, and have no other policy to use."""
-OWN_TESTS = {"survivability", "approve", "abort", "resume-run", "apply"}
+OWN_TESTS = {
+    "survivability",
+    "approve",
+    "abort",
+    "resume-run",
+    "apply",
+    "step confirm",
+    "step retry",
+    "step skip",
+}
 """These need a run or a plan, or judge the folder in their own way."""
 READ_THE_FOLDER = {"validate": "", "rbac": "", "probe": "", "plan": "north", "user add": "ada --role viewer"}
 ASK_THE_PROVIDER = {

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from failover.controller.status.rto_estimates import _estimate_rto
+from failover.forecast.team_steps import StepFacts
 from failover.health.suspension_model import describe_suspension_time, reaction_s
 from failover.model.databases import DatabaseUse
 from failover.model.guard_settings import GuardSettings
@@ -49,7 +50,7 @@ def test_the_estimate_skips_the_confirmation_unless_it_is_explicit() -> None:
 
 
 def test_the_estimate_allows_for_a_suspension_that_waits_for_pods() -> None:
-    estimate = _estimate_rto(with_shop(), SHOP, 40)
+    estimate = _estimate_rto(with_shop(), SHOP, 40, StepFacts())
     assert estimate["needed_s"] == pytest.approx(estimate["detection_s"] + 40 + SHOP.dns[0].ttl, abs=0.1)
 
 

@@ -30,7 +30,10 @@ class Member:
         self._environment = {
             "PATH": f"{VALKEY.folder()}/bin:{os.environ['PATH']}",
             "TERMINATION_LOG": str(folder / "termination-log"),
-            **{"HERE": address, "PEER": peer, "PORT": str(port), "PASSWORD": PASSWORD},
+            "HERE": address,
+            "PEER": peer,
+            "PORT": str(port),
+            "PASSWORD": PASSWORD,
         }
         options = ("--bind", address, "--min-replicas-max-lag", "1", "--repl-diskless-sync-delay", "0")
         self.server, self.guard = self.process("serve", *options), self.process("guard")

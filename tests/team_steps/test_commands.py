@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -59,7 +60,7 @@ def on_terminal(shop: Shop, line: str, answer: str) -> tuple[int, str]:
 
 def test_a_person_decides_each_step_that_waits(shop: Shop, tmp_path: Path) -> None:
     laptop = Laptop(shop.lab.folder / "lab-admin.config", tmp_path / "laptop")
-    shown = laptop.run("drain north --application ledger --yes", exit_codes.PARTIAL)
+    shown = laptop.run("drain north --application ledger --override step-unready --yes", exit_codes.PARTIAL)
     assert "Is support told?\n  `failover step confirm ledger ask --reason TEXT`" in shown
     assert "stays open" in shown
     assert "$ failover step skip ledger ask --reason TEXT" in laptop.run("step list ledger")
@@ -82,7 +83,12 @@ def test_a_person_decides_each_step_that_waits(shop: Shop, tmp_path: Path) -> No
         True,
         False,
     )
-    code, shown = on_terminal(shop, "step confirm ledger ask --reason told", "ask")
+    other = Path(shutil.copytree(shop.lab.policies, tmp_path / "other"))
+    (other / "applications.yaml").write_text(
+        (other / "applications.yaml").read_text().replace("told?", "awake?")
+    )
+    code, shown = on_terminal(shop, f"step confirm ledger ask --reason told --policies {other}", "ask")
+    assert shown.count(f"using the controller's policy, not the one in {other}") == 1, shown
     assert (code, "CronJob ledger/warm does not exist" in shown) == (exit_codes.PARTIAL, True), shown
 
     # The retry fails too, so a request that took effect twice would make a third attempt.

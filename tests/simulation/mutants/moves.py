@@ -56,7 +56,7 @@ def floor_ignored() -> list[Patch]:
 
 def removes_first() -> list[Patch]:
     return [
-        (step_gate, "_prerequisite_state", lambda run, step: StepState.DONE),
+        (step_gate, "prerequisite_state", lambda run, step: StepState.DONE),
         (permits, "_off_plan_refusals", nothing),
         (permits, "scale_refusals", nothing),
         (record_rules, "_capacity_refusals", nothing),
