@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -40,22 +41,17 @@ def shop(tmp_path: Path) -> Iterator[Shop]:
 def on_terminal(shop: Shop, line: str, answer: str) -> tuple[int, str]:
     """The exit code and messages of a command whose question a person answers."""
     keyboard, terminal = os.openpty()
-    try:
-        os.write(keyboard, f"{answer}\n".encode())
-        command = [sys.executable, "-m", "failover", *line.split()]
-        done = subprocess.run(
-            command,
-            env=shop.environment,
-            stdin=terminal,
-            capture_output=True,
-            text=True,
-            timeout=120,
-            check=False,
-        )
-    finally:
-        os.close(keyboard)
+    command = [sys.executable, "-m", "failover", *line.split()]
+    environment = shop.environment | {"COLUMNS": "500", "NO_COLOR": "1"}
+    with open(keyboard, "r+b", buffering=0) as screen:
+        process = subprocess.Popen(command, env=environment, stdin=terminal, stdout=terminal, stderr=terminal)
         os.close(terminal)
-    return done.returncode, done.stderr
+        screen.write(f"{answer}\n".encode())
+        shown = b""
+        with suppress(OSError):  # Linux reports the end of a terminal's output as an error
+            while chunk := screen.read(4096):
+                shown += chunk
+    return process.wait(120), shown.decode()
 
 
 def test_a_person_decides_each_step_that_waits(shop: Shop, tmp_path: Path) -> None:
