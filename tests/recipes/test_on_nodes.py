@@ -135,7 +135,9 @@ def test_without_its_standby_the_primary_takes_writes_only_after_a_job_by_hand(
     fleet, east, west = cart.fleet, cart.east, cart.west
     west.kill()
     wait_for_refusals(cart, east)
-    offered(fleet, "failover failback ")
+    fleet.wait_for(
+        "the evacuation of west", lambda: "was evacuated" in fleet.laptop.attempt("failover status").stdout
+    )
     print(fleet.laptop.type("failover status"))
     by_hand_at = time.time()
     fleet.laptop.type(next(line for line in commands_of(PAGE) if "create job write-alone" in line))

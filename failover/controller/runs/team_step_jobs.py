@@ -213,9 +213,8 @@ def _may_lose_cluster(step: TeamStep) -> bool:
 
 def _without_cluster(step: TeamStep, why: str) -> StepDone:
     if step.definition.owed_if_lost or step.is_in_owed_run:
-        return StepDone(
-            step=step.id, note=f"{why}, so the step runs when it returns", team_result=StepResult.OWED
-        )
+        later = "the question is asked" if step.question else "the step runs"
+        return StepDone(step=step.id, note=f"{why}, so {later} when it returns", team_result=StepResult.OWED)
     return StepDone(step=step.id, note=f"{why}, so the step is skipped", team_result=StepResult.LOST)
 
 
