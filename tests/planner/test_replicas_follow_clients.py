@@ -9,6 +9,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import PlacementRule, Policy
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ChangeRecordsStep, WaitReadyStep
+from failover.model.zones import Publish
 from tests.planner.fleet import EAST, NORTH, THREE, WEST, World, address, placed, records, ref, state
 from tests.planner.test_target import differences, edited, running
 from tests.planner.whole.stage import App, Part, Stage
@@ -20,13 +21,17 @@ class Shop(Stage):
     """Three clusters that usually run 4 replicas each. The DNS name lists the clusters `listed`."""
 
     listed: tuple[ClusterName, ...] = THREE
+    publish: Publish = Publish.ALL
 
     @property
     def policy(self) -> Policy:
         whole = super().policy
         (shop,) = whole.applications
         return replace(
-            whole, applications=(replace(shop, dns=(replace(shop.dns[0], clusters=self.listed),)),)
+            whole,
+            applications=(
+                replace(shop, dns=(replace(shop.dns[0], clusters=self.listed, publish=self.publish),)),
+            ),
         )
 
     @property
@@ -78,6 +83,13 @@ def test_a_cluster_keeps_its_clients_while_their_replicas_fit_nowhere_else(
     stage = edited(shop(*listed, room=5), more={"floor": floor})
     assert [one.code for one in stage.sync().applications[0].held_back] == ["capacity-floor"]
     stage.deploy()
+    assert (running(stage), stage.published["shop"]) == (dict.fromkeys(THREE, 4), set(THREE))
+
+
+def test_a_name_that_changes_to_one_cluster_at_a_time_is_held_back_too() -> None:
+    stage = shop(EAST, NORTH, room=5)
+    stage.publish = Publish.FIRST
+    assert [one.code for one in stage.sync().applications[0].held_back] == ["capacity-floor"]
     assert (running(stage), stage.published["shop"]) == (dict.fromkeys(THREE, 4), set(THREE))
 
 

@@ -209,6 +209,9 @@ def _plan_traffic(
     )
     if not fleet.sources and (refusal := _refuse_below_floor(fleet, application, targets, ramp)) is not None:
         ramp = plan_ramp(fleet, application, duties, [name for name, duty in duties.items() if duty.leaves])
+        if _refuse_below_floor(fleet, application, targets, ramp) is not None:
+            # A name that publishes one cluster at a time cannot keep the others beside it, so DNS stays as it is.
+            ramp = Ramp(notes=ramp.notes, held_back=ramp.held_back)
         ramp = replace(ramp, held_back=(*ramp.held_back, refusal))
     published = published_in(fleet, application, ramp.net)
     return shrink_targets(fleet, application, growth, published, published, making_capacity), ramp
