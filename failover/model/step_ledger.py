@@ -43,6 +43,7 @@ class MoveRecord:
     """One move. `moved_clients`: DNS has changed. `may_continue`: a plan for the same clusters belongs to this move.
 
     `is_abandoned`: it moved no clients, and a person has said that its promotion is undone.
+    `completed_by`: the later run that has moved the clients in its place, after its promotion had begun.
     """
 
     move: StepMove
@@ -50,6 +51,7 @@ class MoveRecord:
     moved_clients: bool
     may_continue: bool
     is_abandoned: bool = False
+    completed_by: RunId | None = None
 
     @property
     def promotion(self) -> StepRecord | None:
@@ -60,7 +62,15 @@ class MoveRecord:
     @property
     def is_half_made(self) -> bool:
         """The target may be the primary, but the clients are still in the source."""
-        return self.promotion is not None and not self.moved_clients
+        return self.promotion is not None and not self.moved_clients and self.completed_by is None
+
+    @property
+    def is_promoted(self) -> bool:
+        """No step of the promotion is left, other than those that are pending in a lost source."""
+        promoting = (
+            record for record in self.steps.values() if record.step.definition.at is StepPlace.PROMOTE
+        )
+        return all(record.is_over or record.result is StepResult.OWED for record in promoting)
 
     @property
     def has_begun(self) -> bool:
@@ -96,6 +106,12 @@ class StepLedger:
     def last_promoting_move(self) -> MoveRecord | None:
         promoting = (move for move in reversed(self.moves) if move.move.promotes)
         return next((move for move in promoting if move.moved_clients or move.promotion), None)
+
+    @property
+    def half_made(self) -> MoveRecord | None:
+        """The move whose target may be the primary while the clients are still in its source. Moves elsewhere do not end that."""
+        move = self.last_promoting_move
+        return move if move and move.is_half_made else None
 
     @property
     def primary(self) -> ClusterName | None:

@@ -182,6 +182,11 @@ def owed_part_name(application: ApplicationName, cluster: ClusterName) -> Applic
     return ApplicationName(f"steps/{application}/{cluster}")
 
 
+def application_of_part(part: str) -> str:
+    """The application that a plan's part belongs to. It undoes `owed_part_name`."""
+    return part.split("/")[1] if part.startswith("steps/") else part
+
+
 @value_type
 class TemplateState:
     """A step's CronJob in one cluster. `digest` identifies its `jobTemplate`."""

@@ -80,6 +80,6 @@ class ToldErrors:
 
 def run_kind_text(run_kind: str) -> str:
     """Return the manual's word for a kind of run. JSON and the journal have the kind itself."""
-    return {"preparation": "pre-scaling", "switch": "switchover", "pending-steps": "pending steps"}.get(
+    return {"preparation": "pre-scaling", "switch": "switchover", "pending-steps": "pending-step run"}.get(
         run_kind, run_kind
     )

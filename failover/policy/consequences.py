@@ -284,8 +284,8 @@ def _step_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
                 code="step-needs-permissions",
                 subject=name,
                 cause=f"application/{name}",
-                sentence=f"the steps of application {name} need new permissions in {join_abbreviated(lacking)}: a cluster "
-                "administrator grants them by running `failover join CONTEXT` again for each of these clusters",
+                sentence=f"the steps of application {name} need new permissions in {join_abbreviated(lacking)}: unless "
+                "that is done already, a cluster administrator runs `failover join CONTEXT` again for each of these clusters",
             )
 
 

@@ -11,6 +11,7 @@ from itertools import count
 from math import inf
 
 from failover.model.service import FailureCause
+from failover.model.team_steps import application_of_part
 from failover.status.causes import IncidentCause
 from failover.status.condition import Severity
 from failover.status.document import Status
@@ -253,7 +254,7 @@ def _with_runs(row: IncidentRow, status: Status) -> IncidentRow:
         one["id"]
         for one in status["runs"]
         if seconds_of(one["closed_at"] or status["at"]) >= began
-        and not applications.isdisjoint(one["applications"])
+        and not applications.isdisjoint(map(application_of_part, one["applications"]))
     )
     runs = list(dict.fromkeys((*row["runs"], *new)))
     del runs[RUNS_MAX // 2 : -RUNS_MAX // 2]

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from failover.controller.status.steps import status_step_rows
 from failover.model.errors import Refused, UsageError
 from failover.model.guard_settings import GuardSettings
 from failover.model.journal import RunState
@@ -124,6 +125,21 @@ def test_an_owed_step_spares_the_last_store_that_works() -> None:
         await fleet.clock.sleep(120)
         assert not [job for job in fleet.ran if job.cluster == NORTH]
         assert NORTH not in fleet.published()
+
+    play(story, with_steps(*STORE))
+
+
+def test_an_abort_says_that_pending_steps_start_again_and_the_incident_lists_their_run() -> None:
+    async def story(fleet: StepFleet) -> None:
+        await fleet.fail_over()
+        fleet.results["follow"] = FAILS
+        await fleet.revive(NORTH)
+        run, _ = await fleet.until_waiting("follow")
+        await fleet.clock.sleep(10)
+        assert fleet.controller is not None
+        assert run.id in fleet.controller.status()["incidents"][0]["runs"]
+        assert "start again" in (await fleet.say("abort", run=run.id))["note"]
+        await fleet.until(lambda: [one.id for one, _ in fleet.waiting()] not in ([], [run.id]), seconds=120)
 
     play(story, with_steps(*STORE))
 
@@ -316,6 +332,50 @@ def test_a_promotion_with_an_unknown_result_is_not_repeated_elsewhere() -> None:
         assert ("may have promoted south-1" in asking.question, len(fleet.jobs())) == (True, 1)
 
     play(story, with_steps(step("promote", "promote", acceptTwoPrimaries=True, timeout="30s")))
+
+
+@pytest.mark.parametrize("was_promoted", [False, True])
+def test_a_half_made_move_outlasts_the_failback_of_its_target(*, was_promoted: bool) -> None:
+    async def story(fleet: StepFleet) -> None:
+        assert fleet.controller is not None
+        context = fleet.controller.context
+        fleet.clusters[SOUTH].add(WEB, 2)
+        await fleet.clock.sleep(60)
+        run = await fleet.begin("drain")
+        await fleet.until(fleet.jobs, seconds=60)
+        if was_promoted:
+            await fleet.say("abort", run=run)
+            await fleet.until_idle()
+        fleet.kill(SOUTH)
+        await fleet.until(lambda: (SOUTH, "shop") in context.history.away, seconds=600)
+        await fleet.revive(SOUTH)
+        await fleet.until_idle()
+        await fleet.carry_out("failback", "region/south")
+        assert fleet.published() == [NORTH]
+        assert [row["name"] for row in status_step_rows(context) if row.get("half_made")] == ["promote"]
+        await fleet.finish(await fleet.begin("drain"))
+        assert (len(fleet.jobs()), fleet.published()) == (1 if was_promoted else 2, [SOUTH])
+        assert not any(row.get("half_made") for row in status_step_rows(context))
+
+    policy = with_steps(step("promote", "promote", acceptTwoPrimaries=True, timeout="30s"))
+    shop, ledger = policy.applications
+    warm = tuple(replace(rule, min_replicas=1) for rule in shop.workloads[0].placement)
+    shop = replace(shop, workloads=(replace(shop.workloads[0], placement=warm),))
+    play(story, replace(policy, applications=(shop, ledger)))
+
+
+def test_a_half_made_move_ends_with_a_run_that_has_no_step_left() -> None:
+    async def story(fleet: StepFleet) -> None:
+        run = await fleet.begin("drain")
+        await fleet.until(fleet.jobs, seconds=60)
+        await fleet.say("abort", run=run)
+        await fleet.until_idle()
+        await fleet.until(fleet.pages, seconds=120)
+        await fleet.finish(await fleet.begin("drain"))
+        assert (len(fleet.jobs()), fleet.published()) == (1, [SOUTH])
+        assert not fleet.pages()
+
+    play(story, with_steps(PROMOTE))
 
 
 @pytest.mark.parametrize(

@@ -519,6 +519,8 @@ class Commands:
             if run.role_written
             else "a step has begun a promotion, and the abort does not undo that: the run stops before it changes DNS"
             if run.promoted
+            else "its steps stay pending, and start again: give a step up with `failover step skip`"
+            if run.plan.run_kind is RunKind.OWED_STEPS
             else "the run stops before it changes DNS"
         )
         return await self._journal_run_command(run, caller, events, state="aborting", note=note)

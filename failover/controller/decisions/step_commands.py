@@ -66,10 +66,9 @@ class StepCommands:
         ledger = context.history.step_ledgers.get(ApplicationName(request.application), NO_STEPS)
         owed = (record for record in ledger.owed if not (record.is_in_run and record.step.is_in_owed_run))
         candidates: list[StepRecord] = list(owed)
-        if ledger.latest and ledger.latest.is_half_made:
-            candidates += (
-                one for one in ledger.latest.steps.values() if one.step.promotes and not one.is_in_run
-            )
+        if ledger.half_made:
+            promotions = (record for record in ledger.half_made.steps.values() if record.step.promotes)
+            candidates += (record for record in promotions if not record.is_in_run)
         records = [record for record in candidates if _is_meant(record.step, request)]
         _require_one_cluster([record.step for record in records])
         if not records:

@@ -19,7 +19,7 @@ def status_step_rows(context: Context) -> list[StepRow]:
     rows: dict[StepId, StepRow] = {}
     for _, ledger in sorted(context.history.step_ledgers.items()):
         for move in ledger.moves:
-            for record in move.steps.values() if move is ledger.latest else move.owed:
+            for record in move.steps.values() if move in (ledger.latest, ledger.half_made) else move.owed:
                 rows[record.step.id] = _ledger_row(context, ledger, move, record)
     # No ledger has a rehearsal, or an earlier move that is still open.
     for run in context.open_runs():
@@ -45,7 +45,7 @@ def _ledger_row(context: Context, ledger: StepLedger, move: MoveRecord, record: 
             row["pending_since"] = to_plain(run.closed_at or run.steps[step.id].since)
             obstacle = owed_obstacle(context, step)
             row["cause"] = f"it cannot run while {obstacle}" if obstacle else "automation starts it next"
-    elif move is ledger.latest and move.is_half_made and record is move.promotion and run.closed_at:
+    elif move is ledger.half_made and record is move.promotion and run.closed_at:
         row["half_made"] = {"since": to_plain(run.closed_at), "command": _repetition(run, row["application"])}
         row["commands"] = [row["half_made"]["command"], skip]
     return row

@@ -24,6 +24,11 @@ def step_ledgers(runs: Sequence[Run]) -> StepLedgers:
     moves: dict[ApplicationName, list[MoveRecord]] = {}
     for (application, move_id), own_runs in runs_of_moves.items():
         record = _move_record(application, move_id, list(own_runs.values()))
+        if record.is_half_made:
+            began = next(iter(own_runs.values())).opened_at
+            completing = (run.id for run in runs if run.opened_at > began and _completes(run, record.move))
+            completed_by = next(completing, None)
+            record = replace(record, completed_by=completed_by, may_continue=completed_by is None)
         moves.setdefault(application, []).append(record)
     for application, records in moves.items():
         latest = records[-1]
@@ -76,6 +81,16 @@ def _has_moved_clients(run: Run, application: ApplicationName) -> bool:
 
 def _is_another_move(run: Run, move: StepMove) -> bool:
     """Whether the run, which may have no steps, has moved the application's clients elsewhere since `move` began."""
+    return _has_moved_without(run, move) and not _goes_same_way(run, move)
+
+
+def _completes(run: Run, move: StepMove) -> bool:
+    """Whether the run has taken the clients out of the move's sources, for example because none of its steps was left."""
+    return _has_moved_without(run, move) and _goes_same_way(run, move)
+
+
+def _has_moved_without(run: Run, move: StepMove) -> bool:
+    """Whether the run has moved the application's clients, without a step of this move."""
     kind = run.plan.run_kind
     if kind.about_names or kind.about_addresses or kind is RunKind.PREPARATION:
         return False
@@ -83,18 +98,24 @@ def _is_another_move(run: Run, move: StepMove) -> bool:
         step.move.id == move.id for step in run.plan.team_steps
     ):
         return False
+    return _has_moved_clients(run, move.application)
+
+
+def _goes_same_way(run: Run, move: StepMove) -> bool:
+    is_failback = run.plan.run_kind is RunKind.FAILBACK
     if move.during is MoveKind.FAILBACK:
-        is_same_way = kind is RunKind.FAILBACK and move.target in run.plan.sources
-    else:
-        is_same_way = kind is not RunKind.FAILBACK and not set(move.sources).isdisjoint(run.plan.sources)
-    return not is_same_way and _has_moved_clients(run, move.application)
+        return is_failback and move.target in run.plan.sources
+    return not is_failback and not set(move.sources).isdisjoint(run.plan.sources)
 
 
 def runs_needed(ledgers: StepLedgers, runs: Sequence[Run]) -> set[RunId]:
     """The runs without which a ledger would say something else: those of moves that still count, and the first that ended one."""
     needed: set[RunId] = set()
     for ledger in ledgers.values():
-        counting = (ledger.latest, ledger.last_promoting_move, *(move for move in ledger.moves if move.owed))
+        promoted = ledger.last_promoting_move
+        if promoted is not None and promoted.completed_by is not None:
+            needed.add(promoted.completed_by)
+        counting = (ledger.latest, promoted, *(move for move in ledger.moves if move.owed))
         move_ids = {move.move.id for move in counting if move is not None}
         own = [run for run in runs if any(step.move.id in move_ids for step in run.plan.team_steps)]
         needed.update(run.id for run in own)

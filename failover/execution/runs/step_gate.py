@@ -179,9 +179,7 @@ def _answer_from_journal(
     """The answer as far as the journal tells: waits that have an end, too many attempts, targets that do not answer."""
     if isinstance(step, ClusterStep) and step.cluster in lost_clusters(run):
         code = "outcome-unknown" if progress.state is StepState.INTENDED else "target-lost"
-        return _fail(
-            code, f"cluster {step.cluster} no longer answers, and this run is being replaced by another run"
-        )
+        return _fail(code, f"cluster {step.cluster} stopped answering, so this run gave way to another run")
     if isinstance(step, TeamStep):
         return _answer_for_team_step(run, step, now)
     if isinstance(step, WaitStep):
@@ -219,7 +217,7 @@ def _answer_for_team_step(run: Run, step: TeamStep, now: datetime) -> StepAnswer
     """A Job's worker keeps its deadline. A question waits for as long as the policy allows, by default for ever."""
     progress = run.steps[step.id]
     if is_superseded(run):
-        return _fail(STEP_UNKNOWN, "its result is unknown, because this run is being replaced by another run")
+        return _fail(STEP_UNKNOWN, "its result is unknown, because this run gave way to another run")
     if asks_person(run, step):
         limit_s = step.definition.timeout_s if step.definition.question else 0.0
         deadline = could_go_since(run, step) + timedelta(seconds=limit_s)

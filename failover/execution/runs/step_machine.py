@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from typing import TypeAlias
 
 from failover.execution.runs.fold import AUTOMATION
-from failover.execution.runs.outcome import changes_made, outcome_of, steps_by_error
+from failover.execution.runs.outcome import changes_made, changing_steps, outcome_of, steps_by_error
 from failover.execution.runs.step_gate import (
     NONE_BLOCKED,
     Blocked,
@@ -22,7 +22,7 @@ from failover.model.journal import AbortRequested, Run, RunState, StepState
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
 from failover.model.step_names import steps_name
-from failover.model.steps import ChangeRecordsStep, ChangeStep, ConditionStep, Step, WaitStep, is_change
+from failover.model.steps import ChangeRecordsStep, ChangeStep, ConditionStep, Step, WaitStep
 from failover.model.time import exponential_backoff_s
 from failover.model.values import value_type
 
@@ -131,7 +131,7 @@ def back_off(attempts: int, retry_after_s: float | None) -> timedelta:
 def _close(run: Run, *, stopping: bool) -> CloseRun | None:
     """The end of the run, or None while steps are still to come."""
     states = [run.steps[step.id].state for step in run.plan.steps]
-    changing = [step for step in run.plan.steps if is_change(step)]
+    changing = changing_steps(run)
     changed = sum(1 for step in changing if run.steps[step.id].state is StepState.DONE)
     failed = states.count(StepState.FAILED)
     complete = run.plan.run_kind is RunKind.PREPARATION and states.count(StepState.DONE) == len(states)

@@ -155,7 +155,7 @@ async def keep_answering_steps(world: SimulatedWorld, seed: int) -> None:
         if (context := _context(world)) is None:
             continue
         waiting = [step for run in context.open_runs() for step in steps_awaiting_person(run)]
-        move = context.history.step_ledgers.get(SHOP, NO_STEPS).latest
+        move = context.history.step_ledgers.get(SHOP, NO_STEPS).half_made
         if waiting:
             step = waiting[0]
             decision = dice.choice(QUESTION_ANSWERS if step.question else FAILURE_ANSWERS)
@@ -167,7 +167,7 @@ async def keep_answering_steps(world: SimulatedWorld, seed: int) -> None:
                 else DONE
             )
             fact = steps.record(what, step.name, step.cluster)
-        elif move and move.is_half_made and move.promotion and not context.open_runs():
+        elif move and move.promotion and not context.open_runs():
             step, decision = move.promotion.step, "skip"
             fact = steps.record(DONE, step.name, step.move.sources[0])
         else:

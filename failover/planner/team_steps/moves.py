@@ -105,6 +105,13 @@ def planned_move(
     if not (change.joining.intersection(returning) if fleet.returns else change.leaving):
         return None
     old_primary, new_primary = _primaries(fleet, application, part, change)
+    half_made = ledger_of(fleet, application).half_made
+    if (
+        half_made is not None
+        and old_primary == new_primary
+        and _takes_up_promotion(half_made, change, new_primary)
+    ):
+        old_primary = half_made.move.sources[0]
     promotes = old_primary != new_primary
     replaced = (old_primary,) if promotes and old_primary is not None else ()
     sources = tuple(dict.fromkeys((*replaced, *sorted(change.leaving))))
@@ -135,6 +142,14 @@ def _continues(fleet: FleetView, earlier: MoveRecord, change: ServingChange) -> 
     return not {*asked, *change.leaving}.isdisjoint(move.sources)
 
 
+def _takes_up_promotion(half_made: MoveRecord, change: ServingChange, primary: ClusterName) -> bool:
+    """Whether the plan sends clients to a cluster whose promotion has begun, but was never seen to succeed."""
+    move = half_made.move
+    if half_made.is_promoted or primary != move.target or not move.sources:
+        return False
+    return primary in change.joining or not change.leaving.isdisjoint(move.sources)
+
+
 def _primaries(
     fleet: FleetView, application: Application, part: ApplicationPlan, change: ServingChange
 ) -> tuple[ClusterName | None, ClusterName]:
@@ -142,7 +157,7 @@ def _primaries(
     ledger = ledger_of(fleet, application)
     promoted = ledger.last_promoting_move
     old: ClusterName | None = next(iter(change.before), None)
-    if promoted is not None and (promoted.is_half_made or promoted.move.target in change.before):
+    if promoted is not None and (promoted is ledger.half_made or promoted.move.target in change.before):
         old = promoted.move.target
     preferred = change.after[0]
     new = (

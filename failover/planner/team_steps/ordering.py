@@ -191,8 +191,8 @@ def _doubt(fleet: FleetView, application: Application, step: TeamStep) -> str:
 
 
 def _promoted_elsewhere(fleet: FleetView, application: Application, move: StepMove) -> ClusterName | None:
-    last = ledger_of(fleet, application).last_promoting_move
-    return last.move.target if last and last.is_half_made and last.move.target != move.target else None
+    half_made = ledger_of(fleet, application).half_made
+    return half_made.move.target if half_made and half_made.move.target != move.target else None
 
 
 def _is_suspicion(fleet: FleetView) -> bool:
