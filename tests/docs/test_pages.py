@@ -241,7 +241,14 @@ def test_clients_fail(reader: Reader) -> None:
 
 
 def test_steps(reader: Reader) -> None:
-    reader.follow("runbooks/steps.md")
+    """The lab has no step, and so no run to abort or report. tests/team_steps does both."""
+    reader.follow("runbooks/steps.md", without=("failover abort RUN --reason TEXT", "failover report RUN"))
+
+
+def test_placement(reader: Reader) -> None:
+    (reader.folder / "proposed").symlink_to(reader.shop.lab.policies)
+    names = {"diff policies": "diff proposed", "--policies policies": "--policies proposed"}
+    reader.follow("docs/guides/placement.md", names=names, ends=LOOKS, again=False)
 
 
 def test_differences(reader: Reader) -> None:

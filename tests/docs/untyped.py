@@ -124,6 +124,11 @@ RUN_IN_ANOTHER_FORM = {
     "It needs a step that waits. tests/recipes/test_on_nodes.py types it as `status` offers it.": (
         'failover step confirm cart promote --reason "east has no power"',
     ),
+    "It needs a step that waits. tests/team_steps makes each decision, and types one of them.": (
+        "failover step retry shop promote --reason TEXT",
+        "failover step confirm shop promote --reason TEXT",
+        "failover step skip shop promote --reason TEXT",
+    ),
     "It takes seconds. The same page has the command with names, and that line is typed.": (
         "failover join CONTEXT --endpoint service/NAMESPACE/NAME",
     ),
