@@ -12,6 +12,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import WorkloadRef
 from failover.model.resources import ONE_POD, Resources
 from failover.model.scheduling import ANYWHERE, Scheduling
+from failover.model.team_steps import JobTemplate
 from failover.model.values import value_type
 from failover.model.workload_kinds import DEFAULT_KINDS, WorkloadKind
 
@@ -499,3 +500,7 @@ class ObjectSyncStatus(StrEnum):
     """The cluster could not be read. According to the ledger, this version was applied there."""
     OWED = "owed"
     """The object could not be read or compared, and this version is still pending there."""
+
+
+def cron_job_of(template: JobTemplate) -> ObjectRef:
+    return ObjectRef(group="batch", kind="CronJob", namespace=template.namespace, name=template.name)

@@ -5,7 +5,6 @@ from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BeforeValidator, Field, WithJsonSchema, model_validator
 
-from failover.model.objects import ObjectRef
 from failover.model.team_steps import (
     JOB_TIMEOUT_S,
     JobTemplate,
@@ -145,10 +144,6 @@ class StepDocument(Document):
             if is_wrong:
                 raise ValueError(sentence)
         return self
-
-
-def cron_job_of(template: JobTemplate) -> ObjectRef:
-    return ObjectRef(group="batch", kind="CronJob", namespace=template.namespace, name=template.name)
 
 
 def compile_step(step: StepDocument) -> StepDefinition:

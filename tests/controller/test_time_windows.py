@@ -183,7 +183,7 @@ def test_the_survivability_job_also_runs_during_a_pause() -> None:
         ask = Schedule(name=ScheduleName("survivability"), cron="*/30 * * * *", job=JobKind.SURVIVABILITY)
         finished = await calendar.run_now(ask)
         assert finished.result == "done"
-        assert "can be lost without a shortage" in finished.sentence
+        assert finished.sentence.endswith("objectives are met, but the loss of provider/alpha needs a person")
         assert any(" survivability " in line for line in fleet.log.lines)
         await fleet.stop()
 

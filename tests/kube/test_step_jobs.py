@@ -314,7 +314,7 @@ async def test_a_refused_pod_is_explained_if_events_may_be_read(
     refused = await step.until(lambda state: "PodSecurity" in state.cause)
     assert refused.cause.startswith("its pod is refused: ")
     without_events = await step.place.least.read_step_job(namespace, "promote-1")
-    assert without_events == StepJobState(stage=JobStage.RUNNING, cause=NO_POD_CAUSE)
+    assert without_events == StepJobState(stage=JobStage.RUNNING, cause=NO_POD_CAUSE, has_started=False)
 
 
 @real_only

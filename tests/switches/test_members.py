@@ -2,7 +2,6 @@
 
 import codecs
 import json
-import re
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -212,8 +211,8 @@ async def test_the_loss_of_the_only_pool_that_can_serve_is_not_survived(rig: Rig
         pool["origins"][0]["enabled"] = False
     async with story(policy, north=2, south=2, west=2) as told:
         found = await told.controller.context.survivability()
-    said = {one.sentence for outcome in found.outcomes for one in outcome.names if one.certain}
-    assert any(
-        re.search(rf"loss of north-1, [\w ]*{re.escape(NAME)} [\w ]*shop has nothing left[a-z ]*$", one)
-        for one in said
-    )
+    (north,) = (outcome for outcome in found.outcomes if str(outcome.domains[0]) == "region/north")
+    assert north.survives is False
+    assert [one.sentence for one in north.names if one.certain] == [
+        f"DNS name {NAME} keeps its values (north-1), because the change would leave it without a serving cluster"
+    ]

@@ -6,11 +6,10 @@ from failover.forecast.team_steps import TemplateCheck, runs_after_loss
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
 from failover.model.inventory import PermissionProblem
-from failover.model.objects import Manifests
+from failover.model.objects import Manifests, cron_job_of
 from failover.model.policy import Application, Policy
 from failover.model.ports import Cluster
 from failover.model.team_steps import JobTemplate
-from failover.policy.step_document import cron_job_of
 
 
 async def check_steps(

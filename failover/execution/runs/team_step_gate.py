@@ -9,10 +9,10 @@ from collections.abc import Iterator
 
 from failover.model.ids import StepId
 from failover.model.journal import Run, StepProgress, StepState
+from failover.model.objects import cron_job_of
 from failover.model.plan import Plan
 from failover.model.steps import ObjectStep
 from failover.model.team_steps import StepResult, TeamStep
-from failover.policy.step_document import cron_job_of
 
 NEEDED_STEP_FAILED = "needed-step-failed"
 IN_FLIGHT = (StepState.INTENDED, StepState.EFFECTED)

@@ -15,7 +15,7 @@ from typing import Any
 
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.images import invalid_image_warnings
-from failover.model.objects import JobScope, Manifest, Manifests, ObjectRef, Traits
+from failover.model.objects import JobScope, Manifest, Manifests, ObjectRef, Traits, cron_job_of
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
@@ -49,7 +49,6 @@ from failover.policy.manifests.webhooks import find_webhooks
 from failover.policy.manifests.workloads import template_holder, with_roles
 from failover.policy.marked import Path_
 from failover.policy.placing import needs_several_clusters, resolve_placement
-from failover.policy.step_document import cron_job_of
 
 
 @dataclass(slots=True)

@@ -15,7 +15,7 @@ from functools import cached_property
 
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
-from failover.model.objects import Manifests, ObjectRef
+from failover.model.objects import Manifests, ObjectRef, cron_job_of
 from failover.model.policy import WorkloadRef
 from failover.model.records import SWITCHES
 from failover.model.workload_kinds import DEFAULT_KINDS, guessed_plural
@@ -32,7 +32,7 @@ from failover.policy.documents import (
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.marked import Path_, dotted
 from failover.policy.placing import ref_of, refs_of, resolve_placement
-from failover.policy.step_document import compile_step, cron_job_of
+from failover.policy.step_document import compile_step
 from failover.policy.teams.hosts import HostClaim, host_problem, host_taken, manifest_hosts, platform_hosts
 from failover.policy.teams.overlay import Team
 
