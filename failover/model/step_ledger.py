@@ -121,24 +121,20 @@ class StepLedger:
 
     @property
     def owed(self) -> tuple[StepRecord, ...]:
-        """A cleanup that a later move has too is left to that move: it could undo what that one has done."""
-        owed: list[StepRecord] = []
-        for position, move in enumerate(self.moves):
-            taken_over = {
-                (record.step.name, record.step.cluster)
-                for later_move in self.moves[position + 1 :]
-                for record in later_move.steps.values()
-                if later_move.has_begun and record.step.definition.always
-            }
-            for record in move.owed:
-                holds_clients = move.moved_clients and record.step.definition.owed_if_lost
-                if (
-                    holds_clients
-                    or record.is_in_run
-                    or (record.step.name, record.step.cluster) not in taken_over
-                ):
-                    owed.append(record)
-        return tuple(owed)
+        return tuple(record for move in self.moves for record in move.owed if not self.heir_of(move, record))
+
+    def heir_of(self, move: MoveRecord, record: StepRecord) -> MoveRecord | None:
+        """A pending cleanup that a later move has too is left to that move: it could undo what that one has done."""
+        if record.is_in_run or (move.moved_clients and record.step.definition.owed_if_lost):
+            return None
+        for later_move in self.moves[self.moves.index(move) + 1 :]:
+            cleanups = (later.step for later in later_move.steps.values() if later.step.definition.always)
+            is_same = any(
+                (step.name, step.cluster) == (record.step.name, record.step.cluster) for step in cleanups
+            )
+            if is_same and later_move.has_begun:
+                return later_move
+        return None
 
     def has_left_sources(self, move: StepMove) -> bool:
         """Whether this move, or a later one that replaced it, has taken the clients out of its sources."""

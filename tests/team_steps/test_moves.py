@@ -310,12 +310,26 @@ def test_an_overtaken_drain_leaves_its_cleanup_to_the_failover() -> None:
         assert fleet.order() == ["lock@south-1", "promote@south-1"], (
             "the old primary must not resume its writes"
         )
+        await fleet.clock.sleep(120)
+        assert "cleanup-pending" not in fleet.pages()
 
     preparation = (
         step("lock", "before", during="drain"),
         step("go", "before", confirm="Go?", during="drain"),
     )
     play(story, with_steps(*preparation, PROMOTE, step("resume", "after", site="source", always=True)))
+
+
+def test_a_cleanup_that_a_later_move_has_run_is_no_longer_pending() -> None:
+    async def story(fleet: StepFleet) -> None:
+        await fleet.begin("drain")
+        await fleet.until_waiting("go")
+        await fleet.fail_over()
+        await fleet.clock.sleep(120)
+        assert fleet.order().count("unlock@south-1") == 1
+        assert "cleanup-pending" not in fleet.pages()
+
+    play(story, with_steps(LOCK, step("go", "before", confirm="Go?", during="drain"), PROMOTE, UNLOCK))
 
 
 def test_a_promotion_with_an_unknown_result_is_not_repeated_elsewhere() -> None:

@@ -20,7 +20,8 @@ def status_step_rows(context: Context) -> list[StepRow]:
     for _, ledger in sorted(context.history.step_ledgers.items()):
         for move in ledger.moves:
             for record in move.steps.values() if move in (ledger.latest, ledger.half_made) else move.owed:
-                rows[record.step.id] = _ledger_row(context, ledger, move, record)
+                if not (record in move.owed and ledger.heir_of(move, record)):
+                    rows[record.step.id] = _ledger_row(context, ledger, move, record)
     # No ledger has a rehearsal, or an earlier move that is still open.
     for run in context.open_runs():
         for step, row in zip(run.plan.team_steps, step_rows(run), strict=True):

@@ -115,8 +115,11 @@ def runs_needed(ledgers: StepLedgers, runs: Sequence[Run]) -> set[RunId]:
         promoted = ledger.last_promoting_move
         if promoted is not None and promoted.completed_by is not None:
             needed.add(promoted.completed_by)
-        counting = (ledger.latest, promoted, *(move for move in ledger.moves if move.owed))
-        move_ids = {move.move.id for move in counting if move is not None}
+        move_ids = {move.move.id for move in (ledger.latest, promoted) if move is not None}
+        move_ids.update(record.step.move.id for record in ledger.owed)
+        for move in ledger.moves:  # without its heir, a cleanup would be pending again
+            heirs = (ledger.heir_of(move, record) for record in move.owed if move.move.id in move_ids)
+            move_ids.update([heir.move.id for heir in heirs if heir is not None])
         own = [run for run in runs if any(step.move.id in move_ids for step in run.plan.team_steps)]
         needed.update(run.id for run in own)
         if ledger.latest is not None:
