@@ -139,7 +139,9 @@ def _response_command(status: Status, outage: OutagePlace) -> str:
         command = f"failover evacuate provider/{outage.provider}{_override_options(status, refusals)}"
         # Automation has planned each region alone, so only the leader's dry run knows what all of them need.
         needed = status.get("needed_overrides", {}).get(command, ())
-        return command + "".join(f" --override {code}" for code in needed if code in OVERRIDES)
+        if not set(needed).issubset(OVERRIDES):
+            return command  # it is shown as refused, with the riskier overrides that it needs
+        return command + "".join(f" --override {code}" for code in needed)
     return f"failover evacuate {outage.domain}"
 
 
