@@ -11,10 +11,9 @@ SINGLE_WRITER = (
     "ledger lacks capacity until its failback, which only a person starts for a single writer (I57)"
 )
 OVER_A_MINUTE = {
-    BROKEN_PATHS: SINGLE_WRITER,
+    BROKEN_PATHS: "without `traffic: adaptive`, only a person fails back",
     COLLISION: SINGLE_WRITER,
     NO_NAMESPACE: "without `traffic: adaptive`, only a person fails back, or moves clients from a cluster whose probe passes",
-    DELISTED: SINGLE_WRITER,
     "87197364-shed-until-failback": "without `traffic: adaptive`, only a person's failback ends what the estimate has shed for",
     "752222697-lost-changes": "after a restore, the failover waits until a person runs `failover resume` (I28)",
 }

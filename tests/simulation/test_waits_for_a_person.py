@@ -46,7 +46,7 @@ def paged_remedies(world: SimulatedWorld) -> list[str]:
 
 @pytest.mark.parametrize(
     ("name", "possible_at", "served_at"),
-    [(BROKEN_PATHS, 105, 240), (COLLISION, 177, 245), (DELISTED, 195, 250), (NO_NAMESPACE, 97, 160)],
+    [(BROKEN_PATHS, 105, 240), (COLLISION, 177, 245), (NO_NAMESPACE, 97, 160)],
 )
 def test_an_open_page_offers_the_remedy(
     name: str, possible_at: int, served_at: int, monkeypatch: pytest.MonkeyPatch
@@ -80,15 +80,16 @@ def test_an_open_page_offers_the_remedy(
 
 @pytest.mark.parametrize("name", [BROKEN_PATHS, COLLISION, DELISTED, NO_NAMESPACE])
 def test_adaptive_traffic_stays_within_the_minute(name: str, request: pytest.FixtureRequest) -> None:
-    """`shop` fails back by itself, also where its name has lost one of the region's clusters. `ledger` may not."""
+    """The clients of `shop` return by themselves, also where its name has lost one of the region's clusters. `ledger` may not."""
     story = story_of(name)
     result = replace(story, behaviour=replace(story.behaviour, adaptive=("shop", "ledger"))).play(tell=True)
-    failbacks = [line for line in result.lines if "run.opened run failb" in line]
+    opened = [line for line in result.lines if "run.opened" in line]
+    returns = [line for line in opened if "(failback of" in line or "(address-restore of" in line]
     by_hand = [line for line in result.lines if "'kind': 'failback'" in line and "'error'" not in line]
-    assert len(failbacks) > len(by_hand)
+    assert len(returns) > len(by_hand)
     assert [str(one) for one in UNFIXED.new(name, result.violations) if one.harm is not Harm.LESSER] == []
     assert set(result.intolerable) <= {Intolerable.AVOIDABLE}
-    if name != NO_NAMESPACE:
+    if name == COLLISION:
         expect_over_a_minute(request, name)
     assert result.cost.longest_avoidable_s <= AVOIDABLE_S
 

@@ -245,13 +245,14 @@ class ApplicationChecks:
         """Clears a failure seen through DNS if the direct checks pass, and have just `recovered` or no request has failed for a minute.
 
         A cluster gets so few requests through DNS that those alone could take many minutes to clear it.
+        One that the policy has taken out of the name has no direct checks, so the minute is enough.
         """
         candidates = self._series if recovered else self._failing
         for key in [key for key in candidates if key.by_name and key.cluster == cluster]:
             series = self._series[key]
             if recovered or (series.failing and series.has_passed_since(at_mono - PAGE_AFTER_S)):
                 states = {one.state for one in self._direct_findings(cluster, at_mono)}
-                if states == {ServiceState.SERVING}:
+                if states <= {ServiceState.SERVING}:
                     self._forget(key)
                     self.changes += 1
 
