@@ -109,7 +109,7 @@ class StepLedger:
 
     @property
     def half_made(self) -> MoveRecord | None:
-        """The move whose target may be the primary while the clients are still in its source. Moves elsewhere do not end that."""
+        """The move whose target may be the primary while the clients are still in its source, whatever moved since."""
         move = self.last_promoting_move
         return move if move and move.is_half_made else None
 
@@ -121,10 +121,14 @@ class StepLedger:
 
     @property
     def owed(self) -> tuple[StepRecord, ...]:
+        """The pending steps of all moves, except the cleanups that a later move has taken over."""
         return tuple(record for move in self.moves for record in move.owed if not self.heir_of(move, record))
 
     def heir_of(self, move: MoveRecord, record: StepRecord) -> MoveRecord | None:
-        """A pending cleanup that a later move has too is left to that move: it could undo what that one has done."""
+        """The later move that takes over this pending cleanup, because it has begun and has the same cleanup.
+
+        If the earlier move ran the cleanup, it could undo the later move's preparation.
+        """
         if record.is_in_run or (move.moved_clients and record.step.definition.owed_if_lost):
             return None
         for later_move in self.moves[self.moves.index(move) + 1 :]:

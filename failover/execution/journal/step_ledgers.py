@@ -85,12 +85,12 @@ def _is_another_move(run: Run, move: StepMove) -> bool:
 
 
 def _completes(run: Run, move: StepMove) -> bool:
-    """Whether the run has taken the clients out of the move's sources, for example because none of its steps was left."""
+    """Whether the run has taken the clients out of the move's sources, without any of the move's steps."""
     return _has_moved_without(run, move) and _goes_same_way(run, move)
 
 
 def _has_moved_without(run: Run, move: StepMove) -> bool:
-    """Whether the run has moved the application's clients, without a step of this move."""
+    """Whether the run has moved the application's clients in any direction, without a step of this move."""
     kind = run.plan.run_kind
     if kind.about_names or kind.about_addresses or kind is RunKind.PREPARATION:
         return False

@@ -252,7 +252,7 @@ class ApplicationChecks:
             series = self._series[key]
             if recovered or (series.failing and series.has_passed_since(at_mono - PAGE_AFTER_S)):
                 states = {one.state for one in self._direct_findings(cluster, at_mono)}
-                if states <= {ServiceState.SERVING}:
+                if states == {ServiceState.SERVING} or not (states or recovered):
                     self._forget(key)
                     self.changes += 1
 
