@@ -107,7 +107,11 @@ def dry_run(
         )
         assumed = replace(snapshot, judgement=replace(judgement, verdicts=(*failed, *remaining)))
         request = replace(
-            request, run_kind=RunKind.EVACUATION, by_person=True, overrides=REASONABLE_OVERRIDES
+            request,
+            run_kind=RunKind.EVACUATION,
+            by_person=True,
+            overrides=REASONABLE_OVERRIDES,
+            accepts_loss=True,
         )
         by_hand = with_overridden(_checked_plan(assumed, situation, request, PERSON), situation, actor=PERSON)
     return LossDryRun(

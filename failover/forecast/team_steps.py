@@ -84,6 +84,7 @@ def runs_after_loss(step: StepDefinition) -> bool:
 
 def longest_failover(application: Application) -> Iterator[StepDefinition]:
     """The steps of a failover that loses the primary, once for each cluster in which they may run."""
+    yield from (recovery.restore for recovery in application.recoveries_in(None))
     for step in filter(runs_after_loss, application.steps):
         yield from [step] * (len(application.clusters) - 1 if step.site is StepSite.EACH_TARGET else 1)
 

@@ -83,7 +83,8 @@ from failover.model.ports import Clock
 from failover.model.reasons import if_rebuilt
 from failover.model.rechecks import WatchSign
 from failover.model.steps import ScaleField
-from failover.model.team_steps import JobTemplate, StepJobState, TemplateState
+from failover.model.team_steps import JobTemplate, StepJobState, TemplateState, VolumeRecovery
+from failover.model.volume_backups import BackupReport
 from failover.supervision import Report
 
 MERGE = "application/merge-patch+json"
@@ -236,6 +237,12 @@ class KubeCluster:
 
     async def read_step_job(self, namespace: str, name: str) -> StepJobState:
         return await self._step_jobs.read(namespace, name)
+
+    async def read_backup_report(self, recovery: VolumeRecovery) -> BackupReport:
+        return await self._step_jobs.read_report(recovery)
+
+    async def read_scratch_claims(self, namespace: str, job_name: str) -> tuple[str, ...]:
+        return await self._step_jobs.read_scratch_claims(namespace, job_name)
 
     async def step_obstacle(self, application: ApplicationName, template: JobTemplate) -> str:
         return await self._step_jobs.obstacle(application, template)

@@ -1,4 +1,4 @@
-"""The loss accepted with `database promote --accept-loss`, and whether a later plan stays within it.
+"""The loss accepted with `--accept-loss`, and whether a later plan stays within it.
 
 A plan's hash cannot tell: it covers verdicts and replica counts, which change during an outage, and not the recovery point.
 """
@@ -9,6 +9,7 @@ from failover.model.database_steps import DatabaseMove, PromotionMethod
 from failover.model.errors import Refused
 from failover.model.plan import Plan
 from failover.model.reasons import Refusal
+from failover.model.volumes import VolumeMove
 
 
 def database_moves(plan: Plan) -> tuple[DatabaseMove, ...]:
@@ -19,6 +20,23 @@ def require_no_further_loss(accepted: Iterable[DatabaseMove], plan: Plan) -> Non
     """Raises Refused if the plan risks writes that the accepted moves did not."""
     if refusals := tuple(further_loss_refusals(accepted, database_moves(plan), "Review a new plan")):
         raise Refused(refusals)
+
+
+def restored_backups(plan: Plan) -> tuple[VolumeMove, ...]:
+    """The plan's moves of volumes that lose writes."""
+    return tuple(move for part in plan.applications for move in part.volumes if move.backup)
+
+
+def require_no_older_backup(accepted: Iterable[VolumeMove], plan: Plan) -> None:
+    """Raises Refused unless the plan restores the accepted backups, or newer ones from the same clusters."""
+    shown = {(move.workload, move.source): move.backup for move in accepted}
+    for move in restored_backups(plan):
+        earlier = shown.get((move.workload, move.source))
+        if move.backup and (earlier is None or move.backup.recovery_point < earlier.recovery_point):
+            sentence = (
+                f"{move.workload} would get {move.backup}, which you have not accepted. Review a new plan"
+            )
+            raise Refused([Refusal(code="more-loss", sentence=sentence)])
 
 
 def further_loss_refusals(

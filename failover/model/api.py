@@ -91,6 +91,9 @@ class Planning(WithSecrets):
     For a `switch` or a `rejoin`, `domain` is a database, `cluster` is a database member, and `accept_loss` allows writes to be
     lost. `connection_drain_s` replaces the applications' `connectionDrain` in a `drain`, `failback`, `rebalance` or `sync`.
     `keep_running`: a `drain` leaves the original replicas running.
+
+    For workloads with `volumes: restored`, `accept_loss` lets an `evacuation` restore the reported backup, and `discard` lets a
+    restore overwrite a cluster's old data.
     """
 
     kind: str = "evacuation"
@@ -105,6 +108,7 @@ class Planning(WithSecrets):
     strict: bool = False
     looks: bool = False
     accept_loss: bool = False
+    discard: bool = False
     connection_drain_s: float | None = None
     keep_running: bool = False
 

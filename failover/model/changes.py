@@ -207,6 +207,8 @@ class StepJobChange:
     name: str
     timeout_s: float
     environment: tuple[tuple[str, str], ...]
+    uses_scratch_volumes: bool = later(False)
+    """Empty claims that vanish with the Job replace the template's claims."""
 
     @property
     def target(self) -> str:

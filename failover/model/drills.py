@@ -186,6 +186,8 @@ class DrilledStep:
     result: str
     seconds: float | None = None
     note: str = ""
+    stands_for: str = later("")
+    """For the check of a backup: the restore step whose duration it measures."""
 
 
 @value_type

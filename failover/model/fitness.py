@@ -63,6 +63,7 @@ class LiveControllerState:
     reads_unedited_baselines: bool = True
     reads_untested_applications: bool = True
     reads_steps: bool = True
+    reads_recovery: bool = True
 
 
 def zone_gaps(lacks: Iterable[UnusableTarget]) -> frozenset[tuple[str, str]]:

@@ -34,6 +34,7 @@ from failover.model.team_steps import TeamStep
 from failover.model.text import run_kind_text
 from failover.model.values import value_type
 from failover.model.verdict import Verdict, VerdictKind
+from failover.model.volumes import VolumeMove
 
 PLAN_SCHEMA = 1
 APPLICATIONS_NAMED = 3
@@ -222,6 +223,7 @@ class ApplicationPlan:
     """Set if this part only suspends or restores addresses."""
     unknown_capacity: tuple[ClusterName, ...] = later(())
     """If replicas find no place: the clusters that may have capacity for them, but have no recent inventory."""
+    volumes: tuple[VolumeMove, ...] = later(())
 
     def zoned_records(self) -> tuple[tuple[ZoneName | None, RecordChange], ...]:
         """Each change with its zone; None in plans of older versions."""
@@ -373,6 +375,7 @@ class Plan:
                     }
                     | _objects_in_hash(part)
                     | _database_in_hash(part.database)
+                    | ({"volumes": part.volumes} if part.volumes else {})
                     for part in self.applications
                 ],
                 "overrides": self.overrides,

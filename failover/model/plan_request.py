@@ -41,7 +41,9 @@ class PlanRequest:
     member: ClusterName | None = None
     """For a database command: the member that becomes the writer, or that rejoins."""
     accepts_loss: bool = False
-    """A person has accepted that the database command may lose writes."""
+    """A person has accepted that a database command may lose writes, or that an evacuation restores reported backups."""
+    discards: bool = False
+    """A person lets a restore overwrite a cluster's old data."""
     connection_drain_s: float | None = None
     """Replaces the `connectionDrain` of every application; None leaves each its own."""
     keeps_databases: bool = False

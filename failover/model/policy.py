@@ -32,7 +32,7 @@ from failover.model.probe_options import ProbeOptions
 from failover.model.replicas import ReleasedWorkload, ReplicaMode
 from failover.model.resources import Resources
 from failover.model.schedule import Schedule, Window
-from failover.model.team_steps import JobTemplate, StepDefinition
+from failover.model.team_steps import JobTemplate, StepDefinition, VolumeRecovery
 from failover.model.timing import Timing
 from failover.model.traffic import Prometheus, RequestQueries, StatedLoad
 from failover.model.user import User
@@ -348,7 +348,9 @@ class Workload:
     """How replicas are counted across clusters. None leaves that to the deployed manifest, which `released` summarizes."""
     released: ReleasedWorkload | None = later(None)
     volumes_follow: bool = later(False)
-    """Its volumes are shared or replicated between its clusters, so it finds its data in each."""
+    """Its volumes are shared, replicated or restored, so it finds its data in each."""
+    recovery: VolumeRecovery | None = later(None)
+    """Set with `volumes: restored`."""
     by_selector: bool = later(False)
     """The policy does not name it: a selector has found it in the clusters."""
     assumed: tuple[tuple[ClusterName, int], ...] = later(())
@@ -468,7 +470,23 @@ class Application:
         """The CronJobs from which its steps may create Jobs in a cluster, or in any for None."""
         if cluster not in (None, *self.clusters, *(rule.cluster for rule in self.placement)):
             return ()
-        return tuple(dict.fromkeys(step.job for step in self.steps if step.job is not None))
+        return tuple(dict.fromkeys(step.job for step in self.steps_in(cluster) if step.job is not None))
+
+    def steps_in(self, cluster: ClusterName | None) -> tuple[StepDefinition, ...]:
+        """Its `steps`, and the volume Jobs of its workloads in a cluster, or in any for None."""
+        return (*self.steps, *(step for recovery in self.recoveries_in(cluster) for step in recovery.steps))
+
+    def recoveries_in(self, cluster: ClusterName | None) -> tuple[VolumeRecovery, ...]:
+        return tuple(
+            workload.recovery
+            for workload in self.workloads
+            if workload.recovery and cluster in (None, *(rule.cluster for rule in workload.placement))
+        )
+
+    @property
+    def restored_workloads(self) -> tuple[Workload, ...]:
+        """Its workloads with `volumes: restored`."""
+        return tuple(workload for workload in self.workloads if workload.recovery)
 
     @property
     def beside(self) -> DatabaseName | None:

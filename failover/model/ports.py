@@ -46,10 +46,11 @@ from failover.model.rechecks import WatchSign
 from failover.model.records import Quota, RecordSet, ServerAnswer, ZoneCapabilities, ZoneChange, ZoneState
 from failover.model.replication import MemberReport
 from failover.model.store_member import StoreMember
-from failover.model.team_steps import JobTemplate, StepJobState, TemplateState
+from failover.model.team_steps import JobTemplate, StepJobState, TemplateState, VolumeRecovery
 from failover.model.telemetry import TelemetryEvent
 from failover.model.time import Now
 from failover.model.traffic import Prometheus, ResultSeries
+from failover.model.volume_backups import BackupReport
 
 T = TypeVar("T")
 
@@ -200,6 +201,14 @@ class Cluster(Protocol):
 
     async def read_step_job(self, namespace: str, name: str) -> StepJobState:
         """Read a step's Job, and its pods for the cause of a failure."""
+        ...
+
+    async def read_backup_report(self, recovery: VolumeRecovery) -> BackupReport:
+        """What the newest Job of the report's CronJob says. Raises if that is unknown."""
+        ...
+
+    async def read_scratch_claims(self, namespace: str, job_name: str) -> tuple[str, ...]:
+        """The names of a step's scratch claims that still exist."""
         ...
 
     async def step_obstacle(self, application: ApplicationName, template: JobTemplate) -> str:

@@ -13,6 +13,17 @@ KEEPS_WRITER = "keep-running"
 """Refusal code: `drain --keep-running` cannot move an application that must be served beside a writer which stays."""
 STARTS_EMPTY = "starts-empty"
 """Refusal code: a workload is not moved, because it would start without the data on its volumes."""
+ACCEPT_LOSS, DISCARD = "accept-loss", "discard"
+"""Refusal codes: the flag of this name is missing."""
+NO_BACKUP, BACKUP_UNPROVEN, RESTORE_RUNS, OLD_DATA = (
+    "no-backup",
+    "backup-unproven",
+    "restore-runs",
+    "old-data",
+)
+"""Refusal codes for a workload with `volumes: restored`."""
+VOLUME_JOB_FAILED = "volume-job-failed"
+"""A backup, restore or check was not seen to succeed."""
 SUGGEST_COMMAND = "failover policy suggest"
 """The command that messages suggest when the policy no longer matches the workloads in the clusters."""
 FAILING_CHECK = "failing-check"

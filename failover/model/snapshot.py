@@ -33,6 +33,7 @@ from failover.model.suspensions import Suspensions
 from failover.model.time import Now
 from failover.model.values import value_type
 from failover.model.verdict import Judgement
+from failover.model.volumes import VolumeStates
 
 VANTAGE = "vantage/"
 """The prefix of `Cordon.target` for a vantage."""
@@ -193,3 +194,4 @@ class Snapshot:
     uncovered_names: Mapping[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
     """Empty standby clusters whose certificate does not cover a DNS name of the application, with the reason."""
     step_ledgers: StepLedgers = field(default_factory=dict)
+    volumes: VolumeStates = field(default_factory=dict)

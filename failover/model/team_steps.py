@@ -11,6 +11,7 @@ from failover.model.codec import digest, later
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.phase import Phase
 from failover.model.values import replace, value_type
+from failover.model.volume_backups import Backup
 
 JOB_TIMEOUT_S = 300.0
 JOB_NAME_MAX = 63
@@ -37,6 +38,14 @@ class MoveKind(StrEnum):
     FAILOVER = "failover"
     DRAIN = "drain"
     FAILBACK = "failback"
+
+
+class VolumeJob(StrEnum):
+    """What a step does for a workload with `volumes: restored`. Its answer is checked, and no person can stand in for it."""
+
+    BACKUP = "backup"
+    RESTORE = "restore"
+    CHECK = "check"
 
 
 class StepResult(StrEnum):
@@ -92,6 +101,22 @@ class StepDefinition:
     rehearse: bool = False
     discards_data: bool = False
     accepts_two_primaries: bool = False
+    volume_job: VolumeJob | None = later(None)
+
+
+@value_type
+class VolumeRecovery:
+    """A workload's `recovery`. `report` is a running CronJob, whose Jobs failover only reads."""
+
+    rpo_s: float
+    report: JobTemplate
+    backup: StepDefinition
+    restore: StepDefinition
+    check: StepDefinition | None = None
+
+    @property
+    def steps(self) -> tuple[StepDefinition, ...]:
+        return (self.backup, self.restore, *filter(None, [self.check]))
 
 
 @value_type
@@ -99,6 +124,7 @@ class StepMove:
     """One move of an application from `sources` to `target`, which is its primary cluster afterwards if the move `promotes`.
 
     `lost`: the sources whose API servers did not answer. `rehearsal`: a standby drill, which moves nothing.
+    `workload`: set if this is the move of that workload's volumes, which has only volume Jobs.
     """
 
     id: str
@@ -109,6 +135,7 @@ class StepMove:
     promotes: bool = False
     lost: tuple[ClusterName, ...] = ()
     rehearsal: bool = False
+    workload: str = later("")
 
 
 @value_type
@@ -136,6 +163,8 @@ class TeamStep:
     """How often the step has begun again because a cleanup had undone it."""
     job_was_sent: bool = later(False)
     """An earlier run created this attempt's Job, or may have. It is read, and never created again."""
+    backup: Backup | None = later(None)
+    """What a restore or check reads. None if a backup step among its `needs` makes that."""
     needs: tuple[StepId, ...] = ()
     reason: str = ""
 
@@ -162,7 +191,9 @@ class TeamStep:
     @property
     def promotes(self) -> bool:
         """Whether the step makes another cluster the primary, by a Job or by a person's hands."""
-        is_own = self.question == self.definition.question and not self.move.rehearsal
+        is_own = (
+            self.question == self.definition.question and not self.move.rehearsal and not self.move.workload
+        )
         return is_own and self.definition.at is StepPlace.PROMOTE and not self.in_source
 
     @property
@@ -173,8 +204,12 @@ class TeamStep:
     @property
     def job_name(self) -> str:
         """Such as `promote-3f2a9c01de-1`."""
-        suffix = f"-{self.key}-{self.attempt}"
-        return self.name[: JOB_NAME_MAX - len(suffix)].rstrip("-.") + suffix
+        return job_name_of(self.name, self.key, self.attempt)
+
+
+def job_name_of(step_name: str, key: str, attempt: int) -> str:
+    suffix = f"-{key}-{attempt}"
+    return step_name[: JOB_NAME_MAX - len(suffix)].rstrip("-.") + suffix
 
 
 def owed_part_name(application: ApplicationName, cluster: ClusterName) -> ApplicationName:
@@ -218,3 +253,5 @@ class StepJobState:
     """False while none of its pods has started a container."""
     is_ending: bool = False
     """It has failed, and its pods are being stopped."""
+    output: str = ""
+    """Once it has succeeded: the whole termination messages of all its containers."""

@@ -382,7 +382,7 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
         sources=frozenset(request.sources),
         entries=entries,
         inventories=inventories,
-        states=with_empty_workloads(states, made),
+        states=with_empty_workloads(_by_their_data(states, snapshot, request), made),
         verdicts=verdicts,
         application_verdicts=application_verdicts,
         zones={zone.zone: zone for zone in snapshot.zones},
@@ -408,6 +408,26 @@ def view_fleet(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Flee
         unproven=dict(sorted(snapshot.unproven)),
     )
     return _with_webhook_servers(fleet)
+
+
+def _by_their_data(
+    states: dict[tuple[ClusterName, WorkloadRef], WorkloadState], snapshot: Snapshot, request: PlanRequest
+) -> dict[tuple[ClusterName, WorkloadRef], WorkloadState]:
+    """Counts a workload with `volumes: restored` only where its current data is.
+
+    Pods on old data serve nobody. And if a move stopped the workload before its cluster was lost, it is lost with that cluster.
+    """
+    changed: dict[tuple[ClusterName, WorkloadRef], WorkloadState] = {}
+    for ref, data in snapshot.volumes.items():
+        changed |= {
+            (name, ref): as_empty(states[name, ref]) for name in data.old_data if (name, ref) in states
+        }
+        stopped = data.record.stopped_replicas if data.record else 0
+        if data.holder and stopped and request.run_kind is RunKind.EVACUATION:
+            state, verdict = states.get((data.holder, ref)), snapshot.judgement.of_cluster(data.holder)
+            if state and verdict and verdict.control.state is not SignalState.UP:
+                changed[data.holder, ref] = replace(state, wanted=stopped)
+    return states | changed if changed else states
 
 
 def _with_writers(

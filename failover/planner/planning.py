@@ -46,6 +46,7 @@ from failover.planner.moves.failing_source import (
 from failover.planner.moves.losses import Eligibility, placement_requests
 from failover.planner.moves.prescaling import only_additions
 from failover.planner.moves.relocation import plan_relocation
+from failover.planner.moves.restores import with_restores
 from failover.planner.moves.shed_limits import with_shed_limits
 from failover.planner.objects.creation import create_before_scale
 from failover.planner.objects.cron_jobs import with_cron_jobs
@@ -517,7 +518,11 @@ def _assemble(
     """Joins the applications' parts into one `Plan`, and adds the verdicts, assumptions and reasons."""
     request = fleet.request
     parts = [with_connection_drain(fleet, with_release_note(fleet, part)) for part in parts]
-    parts = parts if refusals or request.run_kind.removes_objects else with_cron_jobs(fleet, parts)
+    parts = (
+        parts
+        if refusals or request.run_kind.removes_objects
+        else with_cron_jobs(fleet, with_restores(fleet, parts))
+    )
     parts = with_missing_workloads(fleet, parts if refusals else with_team_steps(fleet, parts))
     drained = drained_by_lost_move(fleet, parts)
     parts = [only_recorded(part) if part.plan.application in drained else part for part in parts]

@@ -1,11 +1,12 @@
 """Plans the start of a standby drill: one replica of each workload that a standby cluster keeps at 0.
 
 The plan is pre-scaling without a source. So the baseline stays 0, a failover uses the replicas, and the end of pre-scaling stops them.
-It also rehearses the applications' own steps that are marked for it.
+It also rehearses the applications' own steps that are marked for it, and checks the backups of their restored volumes.
 """
 
 from collections.abc import Iterator, Sequence
 
+from failover.model.codec import digest
 from failover.model.delivery import Certainty
 from failover.model.drills import DrillBegan, DrilledStandby
 from failover.model.holds import HoldAbility
@@ -20,6 +21,7 @@ from failover.model.snapshot import Snapshot
 from failover.model.steps import Phase, ScaleStep, Step, WaitReadyStep
 from failover.model.team_steps import MoveKind, StepMove, StepPlace
 from failover.model.values import replace, value_type
+from failover.model.volumes import RecoveryPoint
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.placement.eligibility import target_refusal
@@ -65,7 +67,9 @@ def plan_standby_start(snapshot: Snapshot, policy: Policy, domain: Domain, began
             rows += starts
             scales = Builder(application=application.name).grow(starts)
             own_steps += scales
-            own_steps += [] if standby.faults else _rehearsal(fleet, application, cluster, began, scales)
+            if not standby.faults:
+                own_steps += _backup_checks(fleet, application, cluster, began, stopped)
+                own_steps += _rehearsal(fleet, application, cluster, began, scales)
         if own_steps:
             parts.append(_part(fleet, application, rows))
             steps += own_steps
@@ -163,6 +167,35 @@ def _rehearsal(
     return steps
 
 
+def _backup_checks(
+    fleet: FleetView,
+    application: Application,
+    cluster: ClusterName,
+    began: DrillBegan,
+    stopped: list[Workload],
+) -> Iterator[Step]:
+    """Restores the backup that a failover would use. The Job gets scratch volumes in place of its claims."""
+    for workload in stopped:
+        backup = _recovery_point(fleet, workload, cluster).backup
+        if workload.recovery and workload.recovery.check and backup:
+            move = StepMove(
+                id=digest((began.id, workload.ref))[:10],
+                application=application.name,
+                during=MoveKind.FAILOVER,
+                sources=(backup.cluster,),
+                target=cluster,
+                rehearsal=True,
+                workload=str(workload.ref),
+            )
+            step = team_step(replace(workload.recovery.check, stops_on_failure=False), move, cluster)
+            yield replace(step, backup=backup, reason=f"restores {backup} to scratch volumes, and checks it")
+
+
+def _recovery_point(fleet: FleetView, workload: Workload, cluster: ClusterName) -> RecoveryPoint:
+    data = fleet.snapshot.volumes.get(workload.ref)
+    return data.recovery_point(cluster, fleet.snapshot.now.wall) if data else RecoveryPoint()
+
+
 def _plan_standby(
     fleet: FleetView, application: Application, cluster: ClusterName, stopped: list[Workload]
 ) -> tuple[DrilledStandby, list[Resize]]:
@@ -173,6 +206,8 @@ def _plan_standby(
             continue
         if not state.exists and fleet.state(cluster, workload.ref) is None:
             faults.append(f"{workload.ref} does not exist")
+        elif why := _recovery_point(fleet, workload, cluster).problem:
+            faults.append(f"{workload.ref} has no backup to restore: {why}")
         elif why := _why_left_stopped(fleet, workload, state):
             lacks.append(f"{workload.ref} is not started, because {why}")
         elif why := _why_start_fails(fleet, cluster, state):
@@ -186,6 +221,8 @@ def _plan_standby(
 
 
 def _why_left_stopped(fleet: FleetView, workload: Workload, state: WorkloadState) -> str:
+    if workload.recovery and not workload.recovery.check:
+        return "it is a single writer, and its backup is not restored without a `recovery.check`"
     if is_single_writer(fleet, workload):
         return "it is a single writer"
     if not state.exists:

@@ -260,7 +260,7 @@ def _step_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
     granted = {
         (cluster, template)
         for old in change.old_applications.values()
-        if old.steps
+        if old.steps_in(None)
         for cluster in change.old_clusters
         for template in old.step_templates_at(cluster)
     }
@@ -276,7 +276,7 @@ def _step_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
             )
         lacking = [
             cluster
-            for cluster in (change.new_clusters if new.steps else ())
+            for cluster in (change.new_clusters if new.steps_in(None) else ())
             if any((cluster, template) not in granted for template in new.step_templates_at(cluster))
         ]
         if lacking:

@@ -5,6 +5,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, model_validator
 
 from failover.model.labels import LabelRequirement
+from failover.model.team_steps import JobTemplate
 from failover.policy.database_document import DatabaseSpec, DatabaseUseDocument
 from failover.policy.drill_document import DrillSpec
 from failover.policy.fields import (
@@ -25,9 +26,10 @@ from failover.policy.load_document import LoadDocument
 from failover.policy.metrics_document import MetricsDocument
 from failover.policy.notifier_document import NotifierSpec
 from failover.policy.probe_document import Probe
+from failover.policy.recovery_document import RecoveryDocument
 from failover.policy.schedule_document import ScheduleSpec
 from failover.policy.selector_document import LabelSelectorDocument
-from failover.policy.step_document import StepDocument
+from failover.policy.step_document import StepDocument, template_of
 from failover.policy.team_document import TeamDocument
 from failover.policy.user_document import UserSpec
 from failover.policy.zone_document import ZoneSpec
@@ -131,13 +133,14 @@ class WorkloadDocument(Document):
         "`single` for a StatefulSet, and for a workload that mounts a volume which only one node may write (ReadWriteOnce); "
         "`many` for the others.",
     )
-    volumes: Literal["local", "shared", "replicated"] = Field(
+    volumes: Literal["local", "shared", "replicated", "restored"] = Field(
         "local",
         description="Whether the data of a single writer (a workload that must never run twice) exists in its "
         "other clusters. `shared` or `replicated`: the data is available in all its clusters, so "
         "you may move the workload. `local`: the workload stays in place, because elsewhere it "
-        "would start with empty or outdated volumes.",
+        "would start with empty or outdated volumes. `restored`: a move restores a backup, by the Jobs in `recovery`.",
     )
+    recovery: RecoveryDocument | None = Field(None, description="Required with `volumes: restored`.")
     requests: Amounts = Field(
         {},
         description="Resource requests to assume for one replica if the workload's pods request none. CPU in cores, memory in bytes.",
@@ -166,6 +169,18 @@ class WorkloadDocument(Document):
         description="Replicas to keep running in fallback clusters (those with a higher "
         "`group`), even when the first group has free capacity.",
     )
+
+    @model_validator(mode="after")
+    def _recovery_fits(self) -> "WorkloadDocument":
+        if (self.volumes == "restored") != (self.recovery is not None):
+            raise ValueError("`volumes: restored` and `recovery` belong together: set both")
+        if self.recovery and (self.name is None or self.names):
+            raise ValueError("`recovery` belongs to one workload: give its `name`")
+        if self.recovery and (self.writers == "many" or self.replicas == "each"):
+            raise ValueError(
+                "a workload with `volumes: restored` runs in one cluster: remove `writers` and `replicas`"
+            )
+        return self
 
     @property
     def selects(self) -> bool:
@@ -442,6 +457,17 @@ class ApplicationSpec(Document):
                 inherited = {"placement": one.placement or self.placement, "replicas": replicas}
                 self.workloads[number] = one.model_copy(update=inherited)
         return self
+
+    @property
+    def step_templates(self) -> list[JobTemplate]:
+        """The suspended CronJobs of its steps and its workloads' `recovery`."""
+        recoveries = (workload.recovery for workload in self.workloads if workload.recovery)
+        own = (step.template for step in self.steps if step.template)
+        return [*own, *(template for recovery in recoveries for template in recovery.templates)]
+
+    @property
+    def backup_reports(self) -> list[JobTemplate]:
+        return [template_of(workload.recovery.report) for workload in self.workloads if workload.recovery]
 
     @property
     def placed(self) -> list[WorkloadDocument]:

@@ -26,6 +26,7 @@ from failover.model.workload_kinds import DEFAULT_KINDS, WorkloadKind, guessed_p
 from failover.policy.documents import PlacementDocument, WindowDocument, WorkloadDocument
 from failover.policy.fields import smallest_units
 from failover.policy.fleet_index import FleetIndex, ResolvedPlacement
+from failover.policy.recovery_document import compile_recovery
 
 
 def clusters_of(index: FleetIndex, document: PlacementDocument) -> Iterable[ClusterEntry]:
@@ -101,16 +102,22 @@ def _workload(index: FleetIndex, document: WorkloadDocument, ref: WorkloadRef) -
     """Rules that need several clusters imply `writers: many` only for a workload that the author has named."""
     rules, named = resolve_placement(index, document).rules, bool(ref.name)
     each = named and document.replicas == "each"
-    default = Writers.SINGLE if ref.object_kind == "StatefulSet" and not each else Writers.MANY
+    default = (
+        Writers.SINGLE
+        if document.recovery or (ref.object_kind == "StatefulSet" and not each)
+        else Writers.MANY
+    )
     return Workload(
         ref=ref,
         placement=rules,
         writers=Writers(document.writers) if document.writers else default,
         writers_said=document.writers is not None
         or each
+        or document.recovery is not None
         or (named and needs_several_clusters(document, rules)),
         replicas=ReplicaMode(document.replicas) if document.replicas else None,
         volumes_follow=document.volumes != "local",
+        recovery=compile_recovery(document.recovery, ref.name) if document.recovery else None,
         requests=requests_of(document.requests),
         spread=tuple(
             Spread(

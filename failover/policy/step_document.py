@@ -35,6 +35,14 @@ def _template(value: str) -> str:
     return value
 
 
+TemplateName = Annotated[str, AfterValidator(_template)]
+
+
+def template_of(written: str) -> JobTemplate:
+    namespace, _, name = written.partition("/")
+    return JobTemplate(namespace=namespace, name=name)
+
+
 def _question(value: Any) -> Any:
     if not isinstance(value, str) or not value.strip():
         raise ValueError('must be the question for the person on call, such as "Is the old site stopped?"')
@@ -68,7 +76,7 @@ class StepDocument(Document):
         description="`before`: before the move's first change. `promote`: when the primary cluster changes, after the "
         "database and before DNS. `after`: once DNS has changed, before old replicas stop."
     )
-    job: Annotated[str, AfterValidator(_template)] | None = Field(
+    job: TemplateName | None = Field(
         None, description="`NAMESPACE/NAME` of a suspended CronJob. The step creates a Job from it."
     )
     confirm: Annotated[OneLine, BeforeValidator(_question)] | None = Field(
@@ -114,8 +122,7 @@ class StepDocument(Document):
 
     @property
     def template(self) -> JobTemplate | None:
-        namespace, _, name = (self.job or "").partition("/")
-        return JobTemplate(namespace=namespace, name=name) if self.job else None
+        return template_of(self.job) if self.job else None
 
     @model_validator(mode="after")
     def _fits_together(self) -> "StepDocument":

@@ -23,7 +23,14 @@ from failover.cli.app import (
     Yes,
     app,
 )
-from failover.cli.commands.move_factory import MoveCommand, connection_fields, make_move_command, run_command
+from failover.cli.commands.move_factory import (
+    AcceptLoss,
+    Discard,
+    MoveCommand,
+    connection_fields,
+    run_command,
+    volume_fields,
+)
 from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
@@ -149,11 +156,28 @@ def apply(
     raise Stop(finish(place, answer, wait=wait))
 
 
-app.command(
-    "evacuate",
-    rich_help_panel=MOVE_PANEL,
-    help="Move replicas and traffic away from a domain that no longer serves clients.",
-)(make_move_command("evacuation"))
+@app.command(rich_help_panel=MOVE_PANEL)
+@run_command
+def evacuate(
+    move: MoveCommand,
+    domain: DomainArgument,
+    reason: Reason = "",
+    override: Overrides = None,
+    application: Applications = None,
+    accept_loss: AcceptLoss = False,
+    discard: Discard = False,
+) -> int:
+    """Move replicas and traffic away from a domain that no longer serves clients."""
+    return move(
+        api.Planning(
+            kind="evacuation",
+            domain=domain,
+            reason=reason,
+            overrides=override or (),
+            applications=application or (),
+            **volume_fields(accept_loss=accept_loss, discard=discard),
+        )
+    )
 
 
 @app.command(rich_help_panel=MOVE_PANEL)
@@ -166,6 +190,7 @@ def drain(
     application: Applications = None,
     connection_drain: ConnectionDrain = None,
     keep_running: KeepRunning = False,
+    discard: Discard = False,
 ) -> int:
     """Move replicas and traffic away from a healthy domain, e.g. for maintenance."""
     return move(
@@ -176,6 +201,7 @@ def drain(
             overrides=override or (),
             applications=application or (),
             **connection_fields(connection_drain, keep_running=keep_running),
+            **volume_fields(discard=discard),
         )
     )
 
@@ -189,6 +215,7 @@ def failback(
     override: Overrides = None,
     application: Applications = None,
     connection_drain: ConnectionDrain = None,
+    discard: Discard = False,
 ) -> int:
     """Return replicas and traffic to a domain that is healthy again."""
     return move(
@@ -199,6 +226,7 @@ def failback(
             overrides=override or (),
             applications=application or (),
             **connection_fields(connection_drain),
+            **volume_fields(discard=discard),
         )
     )
 

@@ -7,12 +7,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import update_wrapper
 from inspect import Signature, signature
-from typing import Any
+from typing import Annotated, Any
+
+import typer
 
 from failover.cli import render
 from failover.cli.app import (
     Applications,
-    DomainArgument,
     DryRun,
     Output,
     Overrides,
@@ -26,6 +27,17 @@ from failover.cli.app import (
 from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
+
+AcceptLoss = Annotated[
+    bool,
+    typer.Option(
+        "--accept-loss",
+        help="With `--override single-writer`: restore volumes from their reported backups, and lose later writes.",
+    ),
+]
+Discard = Annotated[
+    bool, typer.Option("--discard", help="Let a restore overwrite the old data that a lost cluster has kept.")
+]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -89,7 +101,14 @@ def connection_fields(connection_drain_s: float | None, *, keep_running: bool = 
     return fields if connection_drain_s is None else {**fields, "connection_drain_s": connection_drain_s}
 
 
-def make_move_command(kind: str, target: Any = DomainArgument) -> Callable[..., None]:
+def volume_fields(*, accept_loss: bool = False, discard: bool = False) -> api.Data:
+    """The request fields for the flags about restored volumes. As above, those that were not given are omitted."""
+    return {
+        field: True for field, is_given in (("accept_loss", accept_loss), ("discard", discard)) if is_given
+    }
+
+
+def make_move_command(kind: str, target: Any) -> Callable[..., None]:
     """The command for one kind of run. `target`: the typer argument that names the domain or zone."""
 
     def start(

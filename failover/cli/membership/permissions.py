@@ -192,8 +192,15 @@ def _with_pushed(policy: Policy, pushed: LoadResult | None) -> Policy:
         return policy
     # Only the controllers know a team's steps, and only the folder places the application in a new cluster.
     pushed_steps = {application.name: application.steps for application in pushed.policy.applications}
+    restored = {
+        application.name: application.restored_workloads for application in pushed.policy.applications
+    }
     local = (
-        replace(application, steps=(*application.steps, *pushed_steps.get(application.name, ())))
+        replace(
+            application,
+            steps=(*application.steps, *pushed_steps.get(application.name, ())),
+            workloads=tuple(dict.fromkeys((*application.workloads, *restored.get(application.name, ())))),
+        )
         for application in policy.applications
     )
     return replace(

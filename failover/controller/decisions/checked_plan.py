@@ -3,6 +3,8 @@
 `operator_commands.py` reads the fleet and makes the plan, for commands such as `failover drain east`.
 """
 
+from typing import Any
+
 from failover.controller.decisions.conflicting_runs import with_last_run, with_runs_under_way
 from failover.controller.decisions.deploying import with_last_deploy
 from failover.controller.decisions.missing_permissions import DeployPermissions
@@ -15,7 +17,13 @@ from failover.execution.guards.admission import check_applications, check_run, w
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.runs.outcome import outcome_of
 from failover.model import api
-from failover.model.accepted_loss import database_moves, further_loss_refusals, require_no_further_loss
+from failover.model.accepted_loss import (
+    database_moves,
+    further_loss_refusals,
+    require_no_further_loss,
+    require_no_older_backup,
+    restored_backups,
+)
 from failover.model.codec import DecodeError, from_plain, to_plain
 from failover.model.database_steps import DatabaseMove
 from failover.model.errors import Refused, UsageError
@@ -24,6 +32,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Snapshot
 from failover.model.values import replace, value_type
+from failover.model.volumes import VolumeMove
 from failover.planner import check_assumptions
 
 
@@ -105,15 +114,20 @@ def expected_outcome(plan: Plan, refusals: tuple[Refusal, ...], request: api.Sai
 
 def loss_to_accept(plan: Plan, request: api.Planning) -> api.Data:
     """The accepted loss, which a client sends back with `start`."""
+    if request.accept_loss and request.kind == RunKind.EVACUATION:
+        return {"accepted_loss": to_plain(restored_backups(plan))}
     promotes = request.accept_loss and request.kind == RunKind.SWITCH
     return {"accepted_loss": to_plain(database_moves(plan))} if promotes else {}
 
 
 def require_accepted_loss(plan: Plan, request: api.Starting) -> None:
-    """Raises Refused if a promotion may lose more than the one that was confirmed."""
+    """Raises Refused if a promotion or a restore may lose more than the one that was confirmed."""
+    restores = request.kind == RunKind.EVACUATION
     try:
-        accepted: list[DatabaseMove] = [from_plain(DatabaseMove, one) for one in request.accepted_loss]
+        accepted: list[Any] = [
+            from_plain(VolumeMove if restores else DatabaseMove, move) for move in request.accepted_loss
+        ]
     except DecodeError as error:
         raise UsageError(f"accepted_loss is not the value that came with a plan: {error}") from None
     if accepted:
-        require_no_further_loss(accepted, plan)
+        (require_no_older_backup if restores else require_no_further_loss)(accepted, plan)

@@ -40,10 +40,9 @@ def request_of_command(command: str) -> dict[str, Any]:
     only = {"applications": names} if (names := values("--application")) else {}
     match words:
         case ["failback" | "drain" | "evacuate" as verb, domain, *_]:
-            kept = {"keep_running": True} if "--keep-running" in words else {}
-            return (
-                start | {"kind": "evacuation" if verb == "evacuate" else verb, "domain": domain} | only | kept
-            )
+            flags = ("keep_running", "accept_loss", "discard")
+            start |= {flag: True for flag in flags if f"--{flag.replace('_', '-')}" in words}
+            return start | {"kind": "evacuation" if verb == "evacuate" else verb, "domain": domain} | only
         case ["sync" | "deploy" as kind, *rest]:
             start |= {"previous": True} if "--previous" in rest else {}
             return start | {"kind": kind, "applications": list(takewhile(lambda one: one[0] != "-", rest))}

@@ -177,6 +177,7 @@ class Commands:
         proposed = await proposed_policy(context, request.policy) if request.policy else None
         if proposed is None:
             await context.step_templates.refresh(context.policy)
+        await context.backup_reports.refresh_briefly(context.policy)
         judgement = await self._judgement()
         policy, snapshot = proposed or context.policy, context.snapshot(judgement)
         domains = [find_domain(policy.fleet, text) for text in request.domains]
@@ -308,6 +309,8 @@ class Commands:
         await self._refresh()
         if wanted.run_kind in (RunKind.DRAIN, RunKind.FAILBACK):
             await self._context.step_templates.refresh_briefly(self._context.policy)
+        if wanted.by_person:
+            await self._context.backup_reports.refresh_briefly(self._context.policy)
         await require_secrets(self._context, wanted, request.secrets, only_shown=request.looks)
         asked = await self._ask(wanted.sources) if not wanted.assume_down else ()
         judgement = await self._judgement()

@@ -88,8 +88,8 @@ def override_command(kind: RunKind, request: api.Planning, overrides: Iterable[s
     options += ["--cluster", request.cluster] if kind is RunKind.PRUNE and request.cluster else []
     options += ["--to", request.cluster] if kind is RunKind.SWITCH else []
     options += ["--member", request.cluster] if kind is RunKind.REJOIN and request.cluster else []
-    options += ["--discard"] if kind is RunKind.REJOIN and request.accept_loss else []
-    options += ["--accept-loss"] if kind is RunKind.SWITCH and request.accept_loss else []
+    options += ["--discard"] if request.discard or (kind is RunKind.REJOIN and request.accept_loss) else []
+    options += ["--accept-loss"] if kind is not RunKind.REJOIN and request.accept_loss else []
     options += connection_options(request)
     options += ["--previous"] if request.previous else []
     options += (word for name in request.replace for word in ("--replace", name))

@@ -60,6 +60,8 @@ def authorize_request(
     """Authorize the request and narrow it to the user's applications. Raises NotPermitted."""
     if isinstance(request, api.WithSecrets) and request.secrets:
         _require_role(user, Role.ADMIN, "sending Secrets")
+    if route is api.START and isinstance(request, api.Planning) and request.discard:
+        _require_role(user, Role.ADMIN, "--discard")
     if user.applications and isinstance(request, api.PushingApplication | api.DecidingStep):
         _require_among(user, [request.application])
     run = context.runs.get(RunId(request.run)) if isinstance(request, api.OnRun) else None

@@ -86,6 +86,8 @@ def plan_request(context: Context, request: api.Planning, actor: str) -> PlanReq
         replace=tuple(request.replace),
         connection_drain_s=request.connection_drain_s,
         keep_running=request.keep_running,
+        accepts_loss=request.accept_loss and kind is RunKind.EVACUATION,
+        discards=request.discard,
     )
 
 

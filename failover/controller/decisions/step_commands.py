@@ -99,6 +99,15 @@ class StepCommands:
             return UsageError(
                 f"there is no application {application!r}: `failover step list` shows what waits"
             )
+        restored = (known for known in context.policy.applications if known.name == request.application)
+        if any(
+            step.volume_job and step.name == request.step
+            for known in restored
+            for step in known.steps_in(None)
+        ):
+            return _refused(
+                f"step {request.step} copies volumes, and takes no decision: repeat the move's command"
+            )
         if request.step not in (own := names[ApplicationName(request.application)]):
             known = f"its steps are {', '.join(own)}" if own else "it has none"
             return UsageError(
@@ -141,7 +150,10 @@ def _answer(run: RunId, step: TeamStep, decision: StepDecision) -> api.Data:
 
 
 def refuse_steps_during_upgrade(context: Context, policy: Policy) -> None:
-    """Raises UsageError if the policy has steps, and a controller could read neither it nor the journal of its runs."""
+    """Raises UsageError if the policy has steps or a `recovery`, and a controller could read neither it nor the journal of its runs."""
     older = [peer.name for peer in context.controllers() if not peer.reads_steps]
     if older and any(application.steps for application in policy.applications):
         raise UsageError(f"upgrade {join_abbreviated(older)} first: older controllers cannot read `steps`")
+    older = [peer.name for peer in context.controllers() if not peer.reads_recovery]
+    if older and any(application.restored_workloads for application in policy.applications):
+        raise UsageError(f"upgrade {join_abbreviated(older)} first: older controllers cannot read `recovery`")

@@ -9,7 +9,7 @@ from failover.model.inventory import PermissionProblem
 from failover.model.objects import Manifests, cron_job_of
 from failover.model.policy import Application, Policy
 from failover.model.ports import Cluster
-from failover.model.team_steps import JobTemplate
+from failover.model.team_steps import JobTemplate, VolumeJob
 
 
 async def check_steps(
@@ -18,8 +18,7 @@ async def check_steps(
     """An obstacle is a problem if a failover to this cluster needs the step, and otherwise a warning."""
     problems = []
     for application in policy.applications:
-        templates = dict.fromkeys(step.job for step in application.steps if step.job)
-        for template in templates if name in application.clusters else ():
+        for template in application.step_templates_at(name) if name in application.clusters else ():
             problems += await _check_template(application, template, name, cluster, manifests)
     return problems
 
@@ -43,9 +42,9 @@ async def _check_template(
         PermissionProblem(
             target=name,
             sentence=f"application {application.name}: {sentence}" + "; a deploy creates it" * awaits_deploy,
-            warning=awaits_deploy or not runs_after_loss(step),
+            warning=awaits_deploy or not runs_after_loss(step) or step.volume_job is VolumeJob.CHECK,
         )
-        for step in application.steps
+        for step in application.steps_in(name)
         if step.job == template and (sentence := check.describe(step.name, name))
     ]
     if state is not None and state.exists and not state.suspended:

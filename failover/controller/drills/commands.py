@@ -200,6 +200,7 @@ class DrillCommands:
 
     async def _check_standby(self, began: DrillBegan, domain: Domain, request: api.Drilling) -> CheckedDrill:
         context = self.context
+        await context.backup_reports.refresh_briefly(context.policy)
         began, plan, own = await plan_standby_drill(context, began, domain)
         conditions = conditions_of(self.status(), context.now().wall.timestamp())
         refusals = self._other_drill() or [
@@ -261,7 +262,7 @@ class DrillCommands:
                 yield Lag(database=database.name, rpo_s=database.rpo_s, seconds=seconds and round(seconds, 1))
 
 
-MANUAL_MOVE_CODES = ("no-writer", "single-writer", "runs-twice", "manual")
+MANUAL_MOVE_CODES = ("no-writer", "single-writer", "accept-loss", "runs-twice", "manual")
 """Codes for primaries, single writers and CronJobs that only a person moves after a loss. They do not fail a `how: plan` drill."""
 
 

@@ -17,6 +17,7 @@ from failover.execution.drills.next_action import KeepWaiting
 from failover.execution.drills.standby import StandbyLook, are_ready, judge_standby, standby_outcome
 from failover.execution.drills.team_steps import drilled_steps, unrehearsed_steps
 from failover.execution.runs.displaced import landed
+from failover.execution.runs.team_step_gate import has_begun
 from failover.model.drills import (
     DrilledStandby,
     DrillEnded,
@@ -25,6 +26,7 @@ from failover.model.drills import (
     DrillTurned,
     Requests,
 )
+from failover.model.errors import TargetError
 from failover.model.journal import AbortRequested, Run, RunState, StepState
 from failover.model.policy import WorkloadRef
 
@@ -168,6 +170,26 @@ class StandbyDrill:
             standby, states, check, lacks_writer=is_outside_writer_region(context, application, cluster)
         )
 
+    async def _scratch_claims(self, start: Run) -> list[str]:
+        """A sentence for each check of a backup whose scratch claims are not seen to be gone."""
+        sentences = []
+        for step in start.plan.team_steps:
+            template, port = step.definition.job, self._context.ports.clusters.get(step.cluster)
+            if not (step.definition.volume_job and template and port and has_begun(start, step)):
+                continue
+            try:
+                async with asyncio.timeout(LOOK_EVERY_S):
+                    claims = await port.read_scratch_claims(template.namespace, step.job_name)
+            except (TargetError, TimeoutError):
+                sentences.append(
+                    f"the scratch claims of Job {step.job_name} in {step.cluster} cannot be read"
+                )
+            else:
+                sentences += (
+                    f"scratch claim {template.namespace}/{name} is still in {step.cluster}" for name in claims
+                )
+        return sentences
+
     async def _await_stop(self, record: DrillRecord, start: Run) -> StandbyAction:
         context = self._context
         if not start.state.final and start.abort is None:
@@ -176,13 +198,13 @@ class StandbyDrill:
         runs = [start, *(run for run in context.runs.values() if start.id in run.plan.undoes)]
         outcome, sentence = _result(record, start)
         stops = not start.state.final or any(start in some for some in context.history.preparations.values())
-        left = [why for _, why in leftovers(context, start)]
+        left = [why for _, why in leftovers(context, start)] + await self._scratch_claims(start)
         if self._outage(start):
             sentence += "; the drill's replicas stop once no failover needs them" * stops
             left = []
         elif stops or left:
             if self._seconds_in(("stop", _changes(runs[:2]))) < SCALING_MAX_S:
-                return KeepWaiting("stopping the standby's replicas")
+                return KeepWaiting("stopping the standby's replicas" if stops else left[0])
             if left:
                 outcome, sentence = DrillOutcome.FAILED, f"{sentence}; but {left[0]}"
         ids = tuple(run.id for run in runs)

@@ -48,6 +48,7 @@ class Note:
     reads_unedited_baselines: bool = False
     reads_untested_applications: bool = False
     reads_steps: bool = False
+    reads_recovery: bool = False
     volume: Space | None = None
     backups: BackupState | None = None
     bursts: BurstOrder | None = later(None)

@@ -111,6 +111,7 @@ class Peers:
             reads_unedited_baselines=True,
             reads_untested_applications=True,
             reads_steps=True,
+            reads_recovery=True,
             reads_standby_drills=True,
             bursts=self.bursts,
             backups=context.backups if context.backups != BackupState() else None,
@@ -233,6 +234,7 @@ class Peers:
             reads_unedited_baselines=note.reads_unedited_baselines,
             reads_untested_applications=note.reads_untested_applications,
             reads_steps=note.reads_steps,
+            reads_recovery=note.reads_recovery,
             reads_standby_drills=note.reads_standby_drills,
         )
 

@@ -20,7 +20,7 @@ from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import NO_READINESS, ReadinessSnapshot
 from failover.execution.guards.scale_rules import is_same_object
 from failover.execution.runs.borrowed_capacity import with_longer_return
-from failover.execution.runs.step_gate import TARGET_ERROR, retry_order, stops_a_writer
+from failover.execution.runs.step_gate import TARGET_ERROR, is_writer_restart, retry_order, stops_a_writer
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
 from failover.model.changes import Intent, ScaleChange
 from failover.model.errors import StoreError
@@ -206,7 +206,11 @@ class ScaleSteps:
                 events.append(done(step.id, f"{step.field} is {value}"))
             elif step.id in unsettled and intent is not None:
                 events.append(read_back_entry(intent, landed=False, note=f"read back: still {value}"))
-            elif run.plan.run_kind.answers_loss and step.cluster in run.plan.sources:
+            elif (
+                run.plan.run_kind.answers_loss
+                and step.cluster in run.plan.sources
+                and not (stops_a_writer(step) or is_writer_restart(step))
+            ):
                 # The outage spread here after the change was sent, and it never arrived.
                 events.append(
                     done(

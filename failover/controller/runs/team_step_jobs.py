@@ -11,14 +11,20 @@ from typing import TypeVar
 from failover.controller.runs.apply_changes import apply_changes, read_back_entry
 from failover.controller.runs.raise_fence import FenceRaiser
 from failover.controller.state.context import Context
-from failover.execution.runs.step_gate import TARGET_ERROR, could_go_since, is_stopping, state_of_needs
+from failover.execution.runs.step_gate import (
+    TARGET_ERROR,
+    could_go_since,
+    is_stopping,
+    state_of_needs,
+    wait_began,
+)
 from failover.execution.runs.team_step_gate import has_begun
 from failover.model.changes import StepJobChange
 from failover.model.errors import Rejected, TargetError
 from failover.model.ids import ClusterName, StepId
 from failover.model.journal import Entry, Run, StepDone, StepFailed, StepState
 from failover.model.ports import Cluster
-from failover.model.reasons import STEP_FAILED, STEP_UNKNOWN, Refusal
+from failover.model.reasons import STEP_FAILED, STEP_UNKNOWN, VOLUME_JOB_FAILED, Refusal
 from failover.model.step_ledger import NO_STEPS
 from failover.model.team_steps import (
     JobStage,
@@ -28,8 +34,10 @@ from failover.model.team_steps import (
     StepPlace,
     StepResult,
     TeamStep,
+    VolumeJob,
 )
 from failover.model.text import short_duration
+from failover.model.volume_backups import Backup, backup_made, bytes_restored
 
 Reading = TypeVar("Reading")
 
@@ -38,6 +46,8 @@ GRACE_S = 60.0
 """How long after its timeout a Job may take to be reported as failed. Its pod gets 30 s to stop by default."""
 SOURCE_SILENCE_S, SOURCE_START_S = 5.0, 30.0
 """In a failover, a source counts as lost if it cannot be read, or starts no pod for a step, for this long."""
+VOLUME_SILENCE_S, VOLUME_START_S = 30.0, 180.0
+"""A workload is down while its volume Jobs run. They fail if their cluster is silent, or their pod cannot start, for this long."""
 
 
 class TeamStepJobs:
@@ -49,6 +59,11 @@ class TeamStepJobs:
         """Take the step one stage further, or pause for a moment."""
         if step.is_in_lost_source and not run.steps[step.id].attempts:
             await self._end(run, step, _without_cluster(step, f"{step.cluster} is lost"))
+        elif step.definition.volume_job and is_stopping(run) and not step.move.rehearsal:
+            # The Job harms nothing if it goes on, and the workload can start again in its source at once.
+            await self._fail(
+                run, step, STEP_UNKNOWN, f"the run was aborted, and no longer waits for Job {step.job_name}"
+            )
         elif step.question or step.definition.job is None:
             note = "the old primary takes no writes, so nobody was asked"
             await self._end(run, step, StepDone(step=step.id, note=note, team_result=StepResult.NOT_NEEDED))
@@ -101,13 +116,21 @@ class TeamStepJobs:
                 name=step.job_name,
                 timeout_s=step.definition.timeout_s,
                 environment=self._environment(run, step),
+                uses_scratch_volumes=step.definition.volume_job is VolumeJob.CHECK,
             )
             await apply_changes(context, run, [(step.id, change)], parallel=1, completed=lambda *_: [])
 
     async def _follow(self, run: Run, step: TeamStep, job: StepJobState) -> None:
         """End the step if its Job has ended. A Job that has run out of time has lost its pods, so their cause is remembered."""
         causes, waited_s = self._context.step_causes, self._waited_s(run, step)
-        if job.stage is JobStage.SUCCEEDED:
+        if job.stage is JobStage.SUCCEEDED and step.definition.volume_job:
+            try:
+                done = _volume_job_done(run, step, job)
+            except ValueError as error:
+                await self._fail(run, step, STEP_FAILED, f"Job {step.job_name} exited with 0, but {error}")
+            else:
+                await self._end(run, step, done)
+        elif job.stage is JobStage.SUCCEEDED:
             note = f"Job {step.job_name} succeeded" + (f": {job.message}" if job.message else "")
             await self._end(run, step, StepDone(step=step.id, note=note, team_result=StepResult.SUCCEEDED))
         elif job.stage is JobStage.FAILED:
@@ -120,6 +143,8 @@ class TeamStepJobs:
             and waited_s > SOURCE_START_S
         ):
             await self._end(run, step, _without_cluster(step, f"{step.cluster} starts no pod for it"))
+        elif step.definition.volume_job and job.cause and not job.has_started and waited_s > VOLUME_START_S:
+            await self._fail(run, step, STEP_FAILED, f"Job {step.job_name} has not started: {job.cause}")
         elif waited_s > step.definition.timeout_s + GRACE_S:
             cause = f": {job.cause}" if job.cause else ""
             sentence = f"its result is unknown, because Job {step.job_name} has not ended within {_timeout(step)}{cause}"
@@ -136,8 +161,10 @@ class TeamStepJobs:
         is_refused = isinstance(error, Rejected)
         if not is_refused and _may_lose_cluster(step) and silent_s >= SOURCE_SILENCE_S:
             await self._end(run, step, _without_cluster(step, f"{step.cluster} does not answer"))
-        elif is_refused or (
-            silent_s >= SOURCE_SILENCE_S and self._waited_s(run, step) > step.definition.timeout_s
+        elif (
+            is_refused
+            or (step.definition.volume_job and silent_s >= VOLUME_SILENCE_S)
+            or (silent_s >= SOURCE_SILENCE_S and self._waited_s(run, step) > step.definition.timeout_s)
         ):
             if has_begun(run, step):
                 sentence = f"its result is unknown, because Job {step.job_name} cannot be read: {error}"
@@ -166,6 +193,7 @@ class TeamStepJobs:
             raise TargetError(f"{cluster}: no answer in time", target=cluster) from None
 
     async def _fail(self, run: Run, step: TeamStep, code: str, sentence: str) -> None:
+        code = VOLUME_JOB_FAILED if step.definition.volume_job and not step.move.rehearsal else code
         await self._end(run, step, StepFailed(step=step.id, refusal=Refusal(code=code, sentence=sentence)))
 
     async def _end(self, run: Run, step: TeamStep, entry: Entry) -> None:
@@ -175,7 +203,7 @@ class TeamStepJobs:
         self._context.blocked_steps.remove(run.id, step.id)
 
     def _environment(self, run: Run, step: TeamStep) -> tuple[tuple[str, str], ...]:
-        """The variables of the Job's containers. They hold names and fixed words, never a person's text."""
+        """The variables of the Job's containers. They hold names, ids and fixed words, never a person's text."""
         move, region_of = step.move, self._context.policy.fleet.region_of
         source = step.cluster if step.in_source else next(iter(move.sources), ClusterName(""))
         target = move.target if step.in_source else step.cluster
@@ -192,6 +220,8 @@ class TeamStepJobs:
             "REHEARSAL": str(move.rehearsal).lower(),
             "KEY": step.key,
         }
+        if backup := _backup_to_read(run, step):
+            variables |= {"BACKUP": backup.id, "BACKUP_CLUSTER": backup.cluster}
         return tuple((f"FAILOVER_{name}", value) for name, value in variables.items())
 
     def _outcome(self, run: Run, step: TeamStep) -> str:
@@ -206,9 +236,29 @@ class TeamStepJobs:
         return "aborted" if is_stopping(run) else "failed"
 
 
+def _backup_to_read(run: Run, step: TeamStep) -> Backup | None:
+    """The backup of a restore or check: the one in the plan, or the one that its move has just made."""
+    if step.backup or step.in_source or not step.definition.volume_job:
+        return step.backup
+    makers = (other for other in run.plan.team_steps if other.move == step.move and other.in_source)
+    return next((run.steps[maker.id].backup for maker in makers), None)
+
+
+def _volume_job_done(run: Run, step: TeamStep, job: StepJobState) -> StepDone:
+    """Raises ValueError unless the Job's answer proves that it has done its work."""
+    if backup := _backup_to_read(run, step):
+        result = f"restored {backup}, {bytes_restored(job.output, backup):,} bytes"
+    else:
+        backup = backup_made(job.output, step.cluster, wait_began(run, step))
+        result = f"made {backup}"
+    note = f"Job {step.job_name} succeeded: {result}"
+    return StepDone(step=step.id, note=note, team_result=StepResult.SUCCEEDED, backup=backup)
+
+
 def _may_lose_cluster(step: TeamStep) -> bool:
     """Whether the step gives up on a cluster that is gone. In a planned move, and in a target, that is a failure."""
-    return step.is_in_owed_run or (step.in_source and step.move.during is MoveKind.FAILOVER)
+    is_in_failed_source = step.in_source and step.move.during is MoveKind.FAILOVER
+    return step.is_in_owed_run or (is_in_failed_source and not step.definition.volume_job)
 
 
 def _without_cluster(step: TeamStep, why: str) -> StepDone:

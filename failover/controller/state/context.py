@@ -10,6 +10,7 @@ from typing import Any
 
 from failover.controller.ports import Ports
 from failover.controller.state.autoscalers import deployed_limits
+from failover.controller.state.backup_reports import BackupReports
 from failover.controller.state.blocked_steps import BlockedSteps
 from failover.controller.state.change_rate import ChangeRate
 from failover.controller.state.checks import Checks
@@ -71,6 +72,7 @@ from failover.model.telemetry import TelemetryEvent
 from failover.model.time import Now
 from failover.model.values import replace
 from failover.model.verdict import Judgement
+from failover.model.volumes import VolumeStates
 from failover.planner.moves.failing_source import without_votes_from
 from failover.planner.target.cluster_replicas import spare_replicas
 from failover.policy.released import with_releases
@@ -124,6 +126,7 @@ class Context:
     step_lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while a person's decision about a step is journaled, or the step moves to another run."""
     step_templates: StepTemplates = field(init=False)
+    backup_reports: BackupReports = field(init=False)
     notices: Notices = field(default_factory=Notices)
     name_samples: NameSamples = field(default_factory=NameSamples)
     kept_counts: KeptCounts = field(default_factory=KeptCounts)
@@ -164,6 +167,7 @@ class Context:
         self.checks = Checks(lambda: self.ports.clock.now().mono)
         self.services = Services(self)
         self.step_templates = StepTemplates(self.ports, self.observed)
+        self.backup_reports = BackupReports(self.ports, self.observed)
         self.observed.on_inventory = self.note_demand
         self.observed.select, self.observed.selected_with = self.select_workloads, self._selected_with
         self.observed.once_cron_jobs = lambda name: self.releases.once_cron_jobs(
@@ -508,6 +512,7 @@ class Context:
             requests_per_s=self.traffic.requests_per_s(),
             uncovered_names=self.checks.uncovered(),
             step_ledgers=history.step_ledgers,
+            volumes=self.volumes(),
             objects=tuple(
                 without_created(found, self.created) for _, found in sorted(self.seen_objects.items())
             ),
@@ -534,6 +539,13 @@ class Context:
     def pod_startup_s(self) -> dict[str, float]:
         return pod_startup_s(self.journal.drills.drills, self.history.runs)
 
+    def volumes(self, policy: Policy | None = None) -> VolumeStates:
+        """Where the data and the backups of each workload with `volumes: restored` are."""
+        policy = policy or self.policy
+        if not any(application.restored_workloads for application in policy.applications):
+            return {}
+        return self.backup_reports.states(policy, self.history.volume_records, self.step_facts().measured_s)
+
     def step_facts(self) -> StepFacts:
         measured_s = step_durations_s(self.journal.drills.drills, self.history.runs)
         return StepFacts(templates=self.step_templates.checks, measured_s=measured_s)
@@ -553,6 +565,7 @@ class Context:
         """
         snapshot, policy, steps = snapshot or self.snapshot(), policy or self.policy, self.step_facts()
         if is_proposed:
+            snapshot = replace(snapshot, volumes=self.volumes(policy))
             steps = replace(steps, templates=await self.step_templates.under(policy, self.policy))
         forecast = partial(
             survivability,
@@ -605,6 +618,7 @@ class Context:
             owned_objects=self.ledger.owned,
             deletions=self.releases.deletions.ordered,
             step_ledgers=self.history.step_ledgers,
+            volume_records=self.history.volume_records,
             step_obstacles={place: check.obstacle for place, check in self.step_templates.checks.items()},
             databases=self.databases.states(now),
         )

@@ -24,8 +24,10 @@ TIMED_OUT = TemplateCheck(unread="the cluster did not answer in time")
 def template_places(policy: Policy) -> Iterator[TemplatePlace]:
     """Each of an application's clusters may become a source or a target."""
     for application in policy.applications:
-        for template in dict.fromkeys(step.job for step in application.steps if step.job):
-            yield from ((application.name, cluster, template) for cluster in application.clusters)
+        for cluster in application.clusters if application.steps_in(None) else ():
+            yield from (
+                (application.name, cluster, template) for template in application.step_templates_at(cluster)
+            )
 
 
 class StepTemplates:

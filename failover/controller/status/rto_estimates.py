@@ -15,7 +15,9 @@ def estimate_rtos(context: Context, policy: Policy | None = None) -> list[Allowa
     policy = policy or context.policy
     promising = [application for application in policy.applications if application.rto_s]
     pods = context.pod_startup_s() if promising else {}
-    facts = context.step_facts() if any(application.steps for application in promising) else StepFacts()
+    facts = (
+        context.step_facts() if any(application.steps_in(None) for application in promising) else StepFacts()
+    )
     return [
         _estimate_rto(policy, application, pods.get(application.name), facts) for application in promising
     ]

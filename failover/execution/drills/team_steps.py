@@ -14,7 +14,7 @@ from failover.model.policy import Application, Policy
 from failover.model.reasons import STEP_UNKNOWN
 from failover.model.step_ledger import MoveRecord
 from failover.model.steps import ChangeRecordsStep
-from failover.model.team_steps import MoveKind, StepPlace, StepResult, TeamStep
+from failover.model.team_steps import MoveKind, StepPlace, StepResult, TeamStep, VolumeJob
 from failover.model.values import replace
 
 REHEARSAL = "rehearsal"
@@ -27,6 +27,8 @@ def why_steps_exclude(application: Application, drill: Drill, actor: str) -> str
     promotes = any(step.at is StepPlace.PROMOTE for step in application.steps)
     if promotes and application.name not in drill.applications:
         return "it has steps with `at: promote`, and the drill's `applications` do not list it"
+    if application.restored_workloads and application.name not in drill.applications:
+        return "a move stops it while its volumes are copied, and the drill's `applications` do not list it"
     for step in application.steps if actor.startswith(SCHEDULE_PREFIX) else ():
         if (step.question or step.discards_data) and step.during != (MoveKind.FAILOVER,):
             return f"its step {step.name} asks a person, so only a drill that a person starts moves it"
@@ -119,10 +121,13 @@ def _drilled_step(run: Run, step: TeamStep) -> DrilledStep:
         during=REHEARSAL if step.move.rehearsal else step.move.during.value,
         result=DrilledStep.UNKNOWN if has_begun(run, step) else DrilledStep.NOT_RUN,
     )
+    if step.definition.volume_job is VolumeJob.CHECK:
+        row = replace(row, stands_for=step.name.replace(VolumeJob.CHECK, VolumeJob.RESTORE, 1))
     sent_at = progress.intended_at
     seconds = None if sent_at is None else round((progress.since - sent_at).total_seconds(), 1)
     if progress.team_result is StepResult.SUCCEEDED:
-        return replace(row, result=StepResult.SUCCEEDED.value, seconds=seconds)
+        note = progress.note.partition(": ")[2] if progress.backup else ""
+        return replace(row, result=StepResult.SUCCEEDED.value, seconds=seconds, note=note)
     if progress.team_result is not None:
         return replace(row, result=progress.team_result.value, note=progress.note)
     if progress.refusal is None or not failed_by_itself(progress):

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from fractions import Fraction
 
+from failover.execution.journal.volume_records import VolumeRecords
 from failover.execution.runs.displaced import RunSummary
 from failover.model.checks import CheckFinding
 from failover.model.deletion import Deletion
@@ -96,6 +97,7 @@ class GuardContext:
     suspensions: Suspensions = field(default_factory=dict)
     withheld: WithheldValues = field(default_factory=dict)
     step_ledgers: StepLedgers = field(default_factory=dict)
+    volume_records: VolumeRecords = field(default_factory=dict)
     step_obstacles: Mapping[tuple[ApplicationName, ClusterName, JobTemplate], str] = field(
         default_factory=dict
     )

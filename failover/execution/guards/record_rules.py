@@ -21,12 +21,13 @@ from failover.model.journal import Run
 from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import Plan, RunKind
 from failover.model.policy import Application, ClusterEntry, OnShortage, Policy, TrafficOrder
-from failover.model.reasons import STEPS_FIRST, Refusal
+from failover.model.reasons import OLD_DATA, STEPS_FIRST, Refusal
 from failover.model.records import RecordChange, RecordType, ZoneChange, why_exceeds_steering
 from failover.model.step_ledger import NO_STEPS, owed_sentence
 from failover.model.steps import ChangeRecordsStep
 from failover.model.suspensions import AddressReason
 from failover.model.verdict import VerdictKind
+from failover.model.volumes import old_data_sentence
 from failover.model.zones import DNSName, Publish
 from failover.planner.clients.ready_threshold import with_floor_for_partial_outage
 from failover.planner.clients.usual_load import least_replicas
@@ -274,6 +275,12 @@ def _value_refusals(
             f"{what} would hold {len(after)} values, but a record set requires at least one (a CNAME exactly one)",
         )
     ledger = situation.step_ledgers.get(application.name, NO_STEPS)
+    old_data = {
+        cluster: workload.ref
+        for workload in application.restored_workloads
+        if (record := situation.volume_records.get(workload.ref))
+        for cluster in record.old_data
+    }
     for value in sorted(after - before):
         owners = _clusters_with_endpoint(value, kind, situation)
         if not owners and not item.after.steered:  # a foreign secondary gets clients without being touched
@@ -283,6 +290,8 @@ def _value_refusals(
             )
         elif owed := next(filter(None, (ledger.owed_before_return(entry.name) for entry in owners)), None):
             yield refuse(STEPS_FIRST, owed_sentence(owed))
+        elif stale := [entry.name for entry in owners if entry.name in old_data]:
+            yield refuse(OLD_DATA, old_data_sentence(old_data[stale[0]], stale[0]))
         elif owners and all(_is_down(entry, situation) for entry in owners):
             names = ", ".join(entry.name for entry in owners)
             yield refuse(

@@ -12,6 +12,7 @@ from failover.execution.journal.receipts import Receipts
 from failover.execution.journal.run_history import Folded, RunHistory
 from failover.execution.journal.step_ledgers import runs_needed
 from failover.execution.journal.suspended import shift_suspensions, suspensions_after
+from failover.execution.journal.volume_records import runs_with_volume_moves
 from failover.execution.runs.displaced import failbacks_to_some
 from failover.execution.runs.fold import apply, as_draft, freeze_draft, shift_run_times
 from failover.execution.runs.object_ledger import ObjectLedger
@@ -148,6 +149,7 @@ class JournalState:
         history = history_of_runs()
         needed = {item.run for item in history.displacements} | {run for _, run, _ in history.proofs.values()}
         needed |= runs_needed(history.step_ledgers, history.runs)
+        needed |= {run.id for run in runs_with_volume_moves(history.runs)}
         needed |= {run.id for runs in history.preparations.values() for run in runs}
         needed |= {run.id for run in oldest if any(undone in needed for undone, _ in run.plan.reverts)}
         moves = (self.runs[item.run] for item in history.displacements)

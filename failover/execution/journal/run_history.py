@@ -14,6 +14,7 @@ from operator import is_
 from failover.execution.guards.ongoing_outages import evacuated_regions
 from failover.execution.journal.step_ledgers import step_ledgers
 from failover.execution.journal.suspended import within_policy
+from failover.execution.journal.volume_records import VolumeRecords, volume_records
 from failover.execution.runs.baseline_copies import (
     RecoveredBaseline,
     after_recovery,
@@ -143,6 +144,10 @@ class RunHistory:
     @cached_property
     def step_ledgers(self) -> StepLedgers:
         return step_ledgers(self.runs)
+
+    @cached_property
+    def volume_records(self) -> VolumeRecords:
+        return volume_records(self.runs)
 
     @cached_property
     def shed(self) -> dict[ApplicationName, list[Shed]]:

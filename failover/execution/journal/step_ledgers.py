@@ -19,7 +19,7 @@ def step_ledgers(runs: Sequence[Run]) -> StepLedgers:
     runs_of_moves: dict[tuple[ApplicationName, str], dict[RunId, Run]] = {}
     for run in runs:
         for step in run.plan.team_steps:
-            if not step.move.rehearsal:
+            if not (step.move.rehearsal or step.move.workload):
                 runs_of_moves.setdefault((step.move.application, step.move.id), {})[run.id] = run
     moves: dict[ApplicationName, list[MoveRecord]] = {}
     for (application, move_id), own_runs in runs_of_moves.items():

@@ -269,6 +269,7 @@ def _on_step_done(run: Run, event: StepDone, entry: JournalEntry) -> Run:
         note=event.note,
         verification=event.verification,
         team_result=event.team_result,
+        backup=event.backup,
     )
     run = _with_step_progress(run, event.step, progress)
     return replace(run, phases=_reached_phases(run, entry.at))

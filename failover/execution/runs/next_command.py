@@ -5,6 +5,7 @@ from collections.abc import Iterable
 
 from failover.model import api
 from failover.model.plan import Plan, RunKind
+from failover.model.reasons import ACCEPT_LOSS, DISCARD
 from failover.model.text import exact_duration
 
 COMMANDS = {
@@ -58,6 +59,20 @@ def connection_options(asked: Plan | api.Planning) -> list[str]:
         return ["--keep-running"]
     seconds = asked.connection_drain_s
     return [] if seconds is None else ["--connection-drain", exact_duration(seconds)]
+
+
+def volume_options(plan: Plan, codes: Iterable[str] = ()) -> list[str]:
+    """The flags for restored volumes that the plan was made with, or that its refusals with these `codes` ask for."""
+    if plan.run_kind.about_database:
+        return []
+    moves = [move for part in plan.applications for move in part.volumes]
+    needed = {
+        *codes,
+        *(ACCEPT_LOSS for move in moves if move.backup),
+        *(DISCARD for move in moves if move.discards),
+    }
+    possible = (ACCEPT_LOSS, DISCARD) if plan.run_kind.answers_loss else (DISCARD,)
+    return [f"--{flag}" for flag in possible if flag in needed]
 
 
 def override_options(kind: RunKind, rules: Iterable[str]) -> list[str]:

@@ -10,7 +10,12 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.interrupted_deploys import UNREACHABLE_CODES
-from failover.execution.runs.next_command import command_line, connection_options, override_options
+from failover.execution.runs.next_command import (
+    command_line,
+    connection_options,
+    override_options,
+    volume_options,
+)
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.model.codec import later
 from failover.model.ids import StepId
@@ -19,8 +24,13 @@ from failover.model.journal import Run, RunState, StepState
 from failover.model.objects import ObjectSyncStatus
 from failover.model.plan import ApplicationPlan, ObjectRow, Plan, RunKind
 from failover.model.reasons import (
+    ACCEPT_LOSS,
+    BACKUP_UNPROVEN,
+    DISCARD,
     FAILING_CHECK,
     KEEPS_WRITER,
+    NO_BACKUP,
+    RESTORE_RUNS,
     RUNS_TWICE,
     SHORTAGES,
     STARTS_EMPTY,
@@ -29,6 +39,7 @@ from failover.model.reasons import (
     STEP_WAITS,
     STEPS_FIRST,
     SUGGEST_COMMAND,
+    VOLUME_JOB_FAILED,
     WORKLOAD_MISSING,
     Refusal,
 )
@@ -70,6 +81,12 @@ REMEDIES = {
     "single-writer": "make sure that the workload's old pods have stopped",
     RUNS_TWICE: "make sure that the unreachable cluster starts no Jobs",
     STARTS_EMPTY: "copy the workload's data to the target cluster",
+    ACCEPT_LOSS: "accept that the writes after the backup are lost",
+    DISCARD: "save the old data that you need",
+    NO_BACKUP: "repair the backups or their report",
+    BACKUP_UNPROVEN: "repair the backups or their report",
+    RESTORE_RUNS: "let the earlier restore end",
+    VOLUME_JOB_FAILED: "repair the Job",
     "workload-deleted": "create the workload again in the cluster where it was deleted",
     "no-writer": "",
     "host-missing": "make the database member's host name resolve",
@@ -475,7 +492,7 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     names = dict.fromkeys(concerned if all(concerned) else (part.application for part in plan.applications))
     rules = dict.fromkeys((*(rule for rule in plan.overrides if rule not in ONE_TIME_OVERRIDES), *named))
     options = [*override_options(plan.run_kind, rules), *(["--previous"] * (plan.previous and run is None))]
-    options += connection_options(plan)
+    options += (*connection_options(plan), *volume_options(plan, [first.code]))
     if first.code == "missing-rights":
         options.append("--grant")
     objects = dict.fromkeys(one.to_replace for one in missing if one.to_replace)

@@ -71,7 +71,8 @@ def _restart_steps(run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
         return []
     found: dict[ClusterName, int] = {}
     for step in stops:
-        if step.cluster not in lost_clusters(run):
+        # A pod that was stopped in the target has old data.
+        if step.cluster not in (*lost_clusters(run), *(start.cluster for start in starts)):
             found[step.cluster] = max(step.before, found.get(step.cluster, 0))
     return [
         replace(

@@ -2,7 +2,7 @@
 
 A failed step usually fails all that need it. A team step *holds* them instead, until a person retries, skips or confirms it, or
 aborts the run. With `onFailure: continue` it counts as done. A cleanup (`always`) runs even though steps before it did not.
-`stopping` means that the run was aborted.
+A volume Job holds nothing: its failure fails the move, so that the stopped workload starts again. `stopping` means that the run was aborted.
 """
 
 from collections.abc import Iterator
@@ -25,7 +25,8 @@ def failed_by_itself(progress: StepProgress) -> bool:
 
 def is_held(run: Run, step: TeamStep) -> bool:
     """Whether the step has failed in a way that a person must answer, unless the run is over or stopping."""
-    return step.definition.stops_on_failure and failed_by_itself(run.steps[step.id])
+    definition = step.definition
+    return definition.stops_on_failure and not definition.volume_job and failed_by_itself(run.steps[step.id])
 
 
 def has_begun(run: Run, step: TeamStep) -> bool:
@@ -40,7 +41,7 @@ def state_for_dependents(run: Run, step: TeamStep, *, stopping: bool) -> StepSta
     if failed_by_itself(progress):
         if not step.definition.stops_on_failure:
             return StepState.DONE
-        return StepState.FAILED if stopping else StepState.PENDING
+        return StepState.FAILED if stopping or step.definition.volume_job else StepState.PENDING
     is_dropped = stopping and progress.state is StepState.PENDING and not step.definition.always
     return StepState.FAILED if is_dropped else progress.state
 

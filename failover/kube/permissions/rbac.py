@@ -197,7 +197,8 @@ def cluster_specific_namespaces(policy: Policy) -> dict[str, tuple[ClusterName, 
                 rule.cluster for rule in workload.placement
             )
         for cluster in policy.fleet.clusters:
-            for template in app.step_templates_at(cluster.name):
+            reports = (recovery.report for recovery in app.recoveries_in(cluster.name))
+            for template in (*app.step_templates_at(cluster.name), *reports):
                 found.setdefault(template.namespace, set()).add(cluster.name)
     for member in (one for database in policy.databases for one in database.members if one.namespace):
         found.setdefault(member.namespace, set()).add(member.cluster)

@@ -11,7 +11,7 @@ from failover.kube.workloads import scaled_objects
 from failover.model.ids import ClusterName
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.rbac import RbacPermission, RbacRule
-from failover.model.team_steps import JobTemplate
+from failover.model.team_steps import JobTemplate, VolumeRecovery
 
 AUTOSCALER_STATUS_MAP = "cluster-autoscaler-status"
 
@@ -104,12 +104,29 @@ def template_permissions(template: JobTemplate) -> tuple[RbacPermission, ...]:
     return tuple(right for row in rows for right in row.rule().rights(template.namespace))
 
 
+def recovery_permissions(recovery: VolumeRecovery) -> list[RbacPermission]:
+    """Beyond those for its templates: to read the reports, to find running restores, and to see scratch claims go."""
+    jobs = PermissionRow("batch", "jobs", required="list")
+    rows = [
+        (recovery.report, PermissionRow("batch", "cronjobs", required="get", names=(recovery.report.name,))),
+        (recovery.report, jobs),
+        (recovery.restore.job, jobs),
+        (
+            recovery.check and recovery.check.job,
+            PermissionRow("", "persistentvolumeclaims", required="get list"),
+        ),
+    ]
+    return [right for template, row in rows if template for right in row.rule().rights(template.namespace)]
+
+
 def step_permissions(policy: Policy, cluster: ClusterName | None) -> list[RbacPermission]:
     """The permissions for all applications' steps in one cluster, or in all clusters if `cluster` is None."""
     permissions: list[RbacPermission] = []
     for application in policy.applications:
         for template in application.step_templates_at(cluster):
             permissions += template_permissions(template)
+        for recovery in application.recoveries_in(cluster):
+            permissions += recovery_permissions(recovery)
     return list(dict.fromkeys(permissions))
 
 

@@ -13,6 +13,7 @@ from failover.kube.apply.field_owners import MANAGER
 from failover.kube.connection.responses import Invalid, MissingPermission, NoSuchPath
 from failover.kube.connection.transport import Transport
 from failover.kube.fence import APPLICATION_LABEL, EPOCH_ANNOTATION, MARKS, STEP_JOB_LABEL
+from failover.kube.workloads import backup_jobs
 from failover.kube.workloads.cron_jobs import RawObject
 from failover.kube.workloads.pods import plain
 from failover.kube.workloads.step_results import judge_job
@@ -22,8 +23,17 @@ from failover.model.errors import Conflict, NotFound, Rejected, TargetError, Una
 from failover.model.ids import ApplicationName
 from failover.model.permit import Permit
 from failover.model.ports import Clock
-from failover.model.team_steps import JOB_TIMEOUT_S, JobStage, JobTemplate, StepJobState, TemplateState
+from failover.model.team_steps import (
+    JOB_TIMEOUT_S,
+    JobStage,
+    JobTemplate,
+    StepJobState,
+    TemplateState,
+    VolumeRecovery,
+    job_name_of,
+)
 from failover.model.values import replace
+from failover.model.volume_backups import BackupReport, backups_in
 
 KEPT_S = 7 * 24 * 3600
 """How long Kubernetes keeps a finished Job. It is the only proof of the result, and failover never deletes it."""
@@ -63,11 +73,60 @@ class StepJobs:
                 sentence = f"{self._target}: CronJob {change.template} has changed, so no Job was created"
                 raise Conflict(sentence, target=self._target)
             job = job_from(cron_job, change.application, change.name, change.timeout_s, change.environment)
+            claims = backup_jobs.claims_of(job) if change.uses_scratch_volumes else []
+        real_claims = {name: await self._real_claim(change.template.namespace, name) for name in claims}
+        if change.uses_scratch_volumes:
+            with self._parsing(f"CronJob {change.template}"):
+                backup_jobs.use_scratch_volumes(job, real_claims)
         job["metadata"]["annotations"][EPOCH_ANNOTATION] = str(int(permit.epoch))
         with self._without_values():
             await self._send(
                 permit, "POST", f"{_jobs_path(change.template.namespace)}?fieldManager={MANAGER}", job
             )
+
+    async def _real_claim(self, namespace: str, name: str) -> RawObject:
+        claim = await self._find(f"{_claims_path(namespace)}/{name}")
+        if claim is None:
+            sentence = f"{self._target}: claim {namespace}/{plain(name)} does not exist, so nothing could be restored to it"
+            raise Rejected(sentence, target=self._target)
+        return claim
+
+    async def read_scratch_claims(self, namespace: str, job_name: str) -> tuple[str, ...]:
+        """See `Cluster.read_scratch_claims`."""
+        listed = await self._transport.get(f"{_claims_path(namespace)}?{_of_job(job_name)}")
+        with self._parsing(f"the claims of Job {namespace}/{job_name}"):
+            return tuple(claim["metadata"]["name"] for claim in listed["items"] or ())
+
+    async def read_report(self, recovery: VolumeRecovery) -> BackupReport:
+        """See `Cluster.read_backup_report`."""
+        report, restore = recovery.report, recovery.restore.job
+        assert restore is not None
+        try:
+            cron_job = await self._find(_template_path(report))
+            namespaces = {report.namespace, restore.namespace}
+            listed = {namespace: await self._transport.get(_jobs_path(namespace)) for namespace in namespaces}
+        except MissingPermission as error:
+            return BackupReport(problem=missing_permission(error.right))
+        with self._parsing(f"the Jobs of CronJob {report}"):
+            prefix = job_name_of(recovery.restore.name, "0" * 10, 1).rsplit("-", 2)[0]
+            restoring = backup_jobs.running_jobs(listed[restore.namespace]["items"] or (), prefix)
+            if cron_job is None:
+                return BackupReport(problem=missing_template(report), restoring=restoring)
+            if cron_job["spec"].get("suspend"):
+                return BackupReport(problem=f"CronJob {report} is suspended", restoring=restoring)
+            job = backup_jobs.newest_job_of(cron_job, listed[report.namespace]["items"] or ())
+            if job is None:
+                return BackupReport(problem=f"CronJob {report} has no finished Job", restoring=restoring)
+            name = job["metadata"]["name"]
+            pods = await self._transport.get(
+                f"/api/v1/namespaces/{report.namespace}/pods?labelSelector={quote(f'job-name={name}')}"
+            )
+            state = judge_job(job, pods["items"] or [], self._clock.now().wall)
+        if state.stage is JobStage.SUCCEEDED and not pods["items"]:
+            return BackupReport(
+                unread=f"the pod of Job {name} is gone, and its answer with it", restoring=restoring
+            )
+        return replace(report_from(report, state), restoring=restoring)
 
     async def read(self, namespace: str, name: str) -> StepJobState:
         """See `Cluster.read_step_job`."""
@@ -183,6 +242,21 @@ def job_from(
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec}
 
 
+def report_from(cron_job: JobTemplate, job: StepJobState) -> BackupReport:
+    """What the newest Job of a report says. The text leaves out the Job's name, which changes with each run."""
+    if job.stage is not JobStage.SUCCEEDED:
+        state = "has failed" if job.stage is JobStage.FAILED else "has not ended"
+        return BackupReport(
+            problem=": ".join(
+                filter(None, (f"the newest Job of CronJob {cron_job} {state}", job.cause, job.message))
+            )
+        )
+    try:
+        return BackupReport(backups=backups_in(job.output))
+    except ValueError as error:
+        return BackupReport(problem=f"the newest Job of CronJob {cron_job} cannot be used: {error}")
+
+
 def missing_template(template: JobTemplate) -> str:
     return f"CronJob {template} does not exist"
 
@@ -200,4 +274,12 @@ def _jobs_path(namespace: str) -> str:
 
 
 def _pods_path(namespace: str, job_name: str) -> str:
-    return f"/api/v1/namespaces/{namespace}/pods?labelSelector={quote(f'{STEP_JOB_LABEL}={job_name}')}"
+    return f"/api/v1/namespaces/{namespace}/pods?{_of_job(job_name)}"
+
+
+def _claims_path(namespace: str) -> str:
+    return f"/api/v1/namespaces/{namespace}/persistentvolumeclaims"
+
+
+def _of_job(job_name: str) -> str:
+    return f"labelSelector={quote(f'{STEP_JOB_LABEL}={job_name}')}"

@@ -33,7 +33,8 @@ def judge_job(job: RawObject, listed: Sequence[RawObject] | None, now: datetime)
     pods = _own_pods(job, listed or ())
     if "Complete" in conditions:
         succeeded = [pod for pod in pods if _phase(pod) == "Succeeded"]
-        return StepJobState(stage=JobStage.SUCCEEDED, message=_first_message(succeeded))
+        output = "\n".join(ended["message"] for pod in succeeded[:1] for ended in _own_messages(pod))
+        return StepJobState(stage=JobStage.SUCCEEDED, message=_first_message(succeeded), output=output)
 
     message = _first_message(pods)
     failure = conditions.get("Failed") or conditions.get("FailureTarget")
@@ -140,18 +141,22 @@ def _lingering_sidecars(pod: RawObject) -> Iterator[str]:
 def _first_message(pods: Sequence[RawObject]) -> str:
     """The termination message of the newest pod that has one: that of a failed container, or else of the last to end."""
     for pod in pods:
-        # A webhook may inject a container whose message is the end of its log.
-        written = [
-            ended
-            for container, ended in _endings(pod)
-            if ended.get("message") and container.get("terminationMessagePolicy", "File") == "File"
-        ]
-        if written:
+        if written := _own_messages(pod):
             last = max(
                 written, key=lambda ended: (bool(ended.get("exitCode")), ended.get("finishedAt") or "")
             )
             return one_line(last["message"], MESSAGE_CHARS_MAX)
     return ""
+
+
+def _own_messages(pod: RawObject) -> list[RawObject]:
+    """The endings with a message. A webhook may inject a container whose message is the end of its log."""
+    return [
+        ended
+        for container, ended in _endings(pod)
+        if ended.get("message")
+        if container.get("terminationMessagePolicy", "File") == "File" or not ended.get("exitCode")
+    ]
 
 
 def _endings(pod: RawObject) -> Iterator[tuple[RawObject, RawObject]]:

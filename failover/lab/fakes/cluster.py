@@ -59,8 +59,9 @@ from failover.model.objects import (
 from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.steps import ScaleField
-from failover.model.team_steps import JobTemplate, StepJobState, TemplateState
+from failover.model.team_steps import JobTemplate, StepJobState, TemplateState, VolumeRecovery
 from failover.model.values import replace
+from failover.model.volume_backups import BackupReport
 
 T = TypeVar("T")
 
@@ -215,6 +216,14 @@ class InMemoryCluster:
         await self._reach()
         self._check_step_permissions()
         return self._world.step_jobs.job_state(namespace, name)
+
+    async def read_backup_report(self, recovery: VolumeRecovery) -> BackupReport:
+        await self._reach()
+        return self._world.step_jobs.backup_report(recovery)
+
+    async def read_scratch_claims(self, namespace: str, job_name: str) -> tuple[str, ...]:
+        await self._reach()
+        return self._world.step_jobs.scratch_claims(namespace, job_name)
 
     async def step_obstacle(self, application: ApplicationName, template: JobTemplate) -> str:
         del application  # a fake refuses no dry run

@@ -5,12 +5,15 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from failover.kube.workloads.step_jobs import missing_permission, missing_template
+from failover.kube.workloads.backup_jobs import SCRATCH_KEPT_S
+from failover.kube.workloads.step_jobs import missing_permission, missing_template, report_from
 from failover.kube.workloads.step_results import DEADLINE_CAUSE
 from failover.model.changes import StepJobChange
 from failover.model.errors import Conflict
 from failover.model.ports import Clock
-from failover.model.team_steps import JobStage, JobTemplate, StepJobState, TemplateState
+from failover.model.team_steps import JobStage, JobTemplate, StepJobState, TemplateState, VolumeRecovery
+from failover.model.values import replace
+from failover.model.volume_backups import BackupReport
 
 StepProgram: TypeAlias = Callable[[Mapping[str, str]], StepJobState | None]
 """Gets the Job's environment. None means success. With the stage `RUNNING`, the Job hangs until its timeout."""
@@ -32,6 +35,7 @@ class InMemoryStepJob:
     program: StepProgram | None
     deadline_mono: float
     state: StepJobState
+    ended_mono: float = float("inf")
 
 
 class InMemoryStepJobs:
@@ -44,6 +48,8 @@ class InMemoryStepJobs:
         """Every creation that landed."""
         self.forbidden = False
         """The controller lacks the permissions for steps."""
+        self.reports: dict[JobTemplate, StepJobState] = {}
+        """The newest Job of each CronJob that reports backups."""
         self._cluster, self._clock = cluster, clock
         self._templates: dict[JobTemplate, InstalledTemplate] = {}
         self._installations = 0
@@ -106,6 +112,28 @@ class InMemoryStepJobs:
             return StepJobState(stage=JobStage.FAILED, cause=DEADLINE_CAUSE)
         return job.state
 
+    def backup_report(self, recovery: VolumeRecovery) -> BackupReport:
+        restoring = tuple(
+            name
+            for (namespace, name), job in self._jobs.items()
+            if job.change.template == recovery.restore.job and not job.change.uses_scratch_volumes
+            if self.job_state(namespace, name).stage is JobStage.RUNNING
+        )
+        newest = self.reports.get(recovery.report)
+        report = (
+            report_from(recovery.report, newest)
+            if newest
+            else BackupReport(problem=missing_template(recovery.report))
+        )
+        return replace(report, restoring=restoring)
+
+    def scratch_claims(self, namespace: str, name: str) -> tuple[str, ...]:
+        job = self._jobs.get((namespace, name))
+        if job is None or not job.change.uses_scratch_volumes:
+            return ()
+        is_removed = self._clock.now().mono >= min(job.ended_mono, job.deadline_mono) + SCRATCH_KEPT_S
+        return () if is_removed else (f"{name}-scratch",)
+
     def _run_program(self, job: InMemoryStepJob) -> None:
         was_deleted = self._jobs.get((job.change.template.namespace, job.change.name)) is not job
         if was_deleted or self._is_overdue(job):
@@ -115,6 +143,8 @@ class InMemoryStepJobs:
             return
         state = job.program(dict(job.change.environment)) if job.program else None
         job.state = state or StepJobState(stage=JobStage.SUCCEEDED)
+        if job.state.stage is not JobStage.RUNNING:
+            job.ended_mono = self._clock.now().mono
 
     def _is_overdue(self, job: InMemoryStepJob) -> bool:
         return self._clock.now().mono >= job.deadline_mono

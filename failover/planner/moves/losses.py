@@ -22,7 +22,7 @@ from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.lone_workloads import lone_workloads
 from failover.planner.moves.stuck import Stuck, describe_stuck, replicas_in, stuck_in
-from failover.planner.moves.volumes import stays_with_its_data
+from failover.planner.moves.volumes import lacks_backup, stays_with_its_data
 from failover.planner.placement.eligibility import (
     application_down_refusal,
     closed_to_drain,
@@ -413,6 +413,8 @@ def candidates(
             turn += len(workload.placement) + 3  # beyond any reserve's turn plus the worst `preference`
         if rule.cluster in last:
             turn += 2 * (len(workload.placement) + 3)  # beyond every emptied cluster too
+        if moves_away and lacks_backup(fleet, workload, rule.cluster):
+            turn += 4 * (len(workload.placement) + 3)  # beyond all of these
         later = turn * GROUPS
         found[rule.cluster] = (
             replace(rule, group=rule.group + later, min_replicas=least) if later else rule,

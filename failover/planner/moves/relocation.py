@@ -25,7 +25,13 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, PlacementRequest
 from failover.planner.moves.moved_traffic import moved_traffic
 from failover.planner.moves.step_order import StepOrder, running_sources
-from failover.planner.moves.volumes import empty_volume_warning, has_local_data, refusal_for_data
+from failover.planner.moves.volumes import (
+    empty_volume_warning,
+    has_local_data,
+    loss_refusal,
+    needs_accepted_loss,
+    refusal_for_data,
+)
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.eligibility import closed_to_drain
 from failover.planner.placement.new_nodes import new_nodes_note
@@ -282,7 +288,9 @@ def _single_writer_refusal(
         application=application.name,
         overridable=True,
     )
-    return _unless_overridden(fleet, refusal)
+    losing = (move.workload for move in singles if needs_accepted_loss(fleet, move.workload))
+    loss = next((loss_refusal(fleet, application, workload) for workload in losing), None)
+    return _unless_overridden(fleet, refusal) or loss
 
 
 def _bound_to_running_writer(

@@ -23,6 +23,7 @@ from failover.planner.clients.ready_threshold import patience_s, ready_before_cl
 from failover.planner.clients.usual_load import least_replicas
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest
+from failover.planner.moves.volumes import can_back_up
 from failover.planner.placement.result import Move
 from failover.planner.records.record_changes import Traffic
 from failover.planner.records.weight_edits import with_weights, without
@@ -260,6 +261,8 @@ class StepOrder:
                 move, "the workload must never run twice, so it stops before it starts elsewhere"
             )
             reachable = (row for row in stops if self.fleet.control_is_up(row.cluster))
+            if move.workload.recovery:  # without a ready node, its pods would never be seen to end
+                reachable = (row for row in stops if can_back_up(self.fleet, row.cluster))
             steps += self.build.move_writer(reachable, self._additions(move), needs)
         return steps
 

@@ -139,7 +139,7 @@ def drained_since_loss(fleet: FleetView, application: Application) -> set[Cluste
 def last_resorts(fleet: FleetView, application: Application) -> dict[ClusterName, str]:
     """The clusters that get the application's replicas and clients last, each with the cause.
 
-    They fail its check, have one of its steps pending, or are standby clusters whose certificate does not cover its DNS name.
+    They fail its check, have one of its steps pending, have old data, or are standby clusters whose certificate does not cover its DNS name.
     """
     uncovered, ledger = fleet.snapshot.uncovered_names, fleet.snapshot.step_ledgers.get(application.name)
     owing = {
@@ -149,6 +149,12 @@ def last_resorts(fleet: FleetView, application: Application) -> dict[ClusterName
     }
     return (
         owing
+        | {
+            name: f"it has old data of {workload.ref}"
+            for workload in (application.restored_workloads if fleet.snapshot.volumes else ())
+            if (data := fleet.snapshot.volumes.get(workload.ref)) and not fleet.request.discards
+            for name in data.old_data
+        }
         | {
             name: uncovered[application.name, name]
             for name in (fleet.entries if uncovered else ())

@@ -335,7 +335,9 @@ def ramp_steps(
 
 def _stage_percents(application: Application) -> list[int]:
     """The stages before the last one, which is always 100 %. After a promotion, no client may stay with the old primary."""
-    if any(step.at is StepPlace.PROMOTE and MoveKind.FAILBACK in step.during for step in application.steps):
+    if application.restored_workloads or any(
+        step.at is StepPlace.PROMOTE and MoveKind.FAILBACK in step.during for step in application.steps
+    ):
         return []
     return [percent for percent in sorted(set(application.failback_steps)) if 0 < percent < 100]
 

@@ -76,7 +76,9 @@ def _describe_refusal(
             f"workload {target.ref} must never run twice, and may still run in "
             f"{', '.join(unreachable)}, which cannot be reached. Make sure that the workload is stopped, then use --override single-writer"
         )
-    if stopping and any(target.replicas.at(name).current for name in homes):
+    data = fleet.snapshot.volumes.get(target.ref)
+    overwritten = data.old_data if data else ()  # the failback stops such pods itself
+    if stopping and any(target.replicas.at(name).current for name in homes if name not in overwritten):
         return (
             f"workload {target.ref} must never run twice, but runs in both {homes[0]} and "
             f"{stopping[0]}; to fail back, first stop the workload in {homes[0]} and copy the current "

@@ -51,8 +51,7 @@ def with_team_steps(fleet: FleetView, planned: Sequence[ApplicationSteps]) -> li
         move = planned_move(fleet, application, part.plan, change)
         steps = _remaining_steps(fleet, application, move, part) if move else []
         if refusal := _refusal(fleet, application, change.joining, steps):
-            plan = replace(part.plan, left_out=refusal, records=(), record_zones=(), sheds=(), replaced=0)
-            parts[application.name] = ApplicationSteps(plan=plan)
+            parts[application.name] = left_out(part, refusal)
         elif steps:
             others = [
                 step for name, other in parts.items() if name != application.name for step in other.steps
@@ -64,6 +63,11 @@ def with_team_steps(fleet: FleetView, planned: Sequence[ApplicationSteps]) -> li
                 if other.plan.database and application.name in other.plan.database.applications:
                     parts[name] = _database_tied(fleet, application, other, steps)
     return list(parts.values())
+
+
+def left_out(part: ApplicationSteps, refusal: Refusal) -> ApplicationSteps:
+    plan = replace(part.plan, left_out=refusal, records=(), record_zones=(), sheds=(), replaced=0, volumes=())
+    return ApplicationSteps(plan=plan)
 
 
 def _refusal(
@@ -96,7 +100,7 @@ def team_step(definition: StepDefinition, move: StepMove, cluster: ClusterName) 
     return TeamStep(
         id=StepId(f"step:{move.application}:{definition.name}:{cluster}:{move.id}"),
         application=move.application,
-        phase=PHASES[definition.at],
+        phase=Phase.CAPACITY if definition.volume_job else PHASES[definition.at],
         cluster=cluster,
         definition=definition,
         move=move,
@@ -222,7 +226,7 @@ def _at(steps: Iterable[TeamStep], *places: StepPlace) -> tuple[StepId, ...]:
     return ids(step for step in steps if step.definition.at in places)
 
 
-def _needing(step: Step, needs: Iterable[StepId]) -> Step:
+def needing(step: Step, needs: Iterable[StepId]) -> Step:
     return replace(step, needs=tuple(dict.fromkeys((*step.needs, *needs))))
 
 
@@ -251,7 +255,7 @@ def _tied(
             return gating
         return () if step.id in preceding else before
 
-    tied = [_needing(step, needs_of(step)) for step in own]
+    tied = [needing(step, needs_of(step)) for step in own]
     early = [
         step for step in tied if set(gating).difference(before).isdisjoint(with_dependencies([step.id], tied))
     ]
@@ -263,7 +267,7 @@ def _tied(
         if any(use.database == step.database for use in application.databases)
     )
     promotion_needs = (
-        *ids(step for step in early if isinstance(step, ProveGoneStep) or waits_for_pods),
+        *ids(step for step in early if isinstance(step, ProveGoneStep | TeamStep) or waits_for_pods),
         *ids(steady),
     )
     records = ids(step for step in tied if isinstance(step, ChangeRecordsStep))
@@ -276,7 +280,7 @@ def _tied(
         StepPlace.AFTER: records or first_ready,
     }
     team_tied = [
-        _needing(
+        needing(
             step,
             (
                 *ids(team[:position]),
@@ -327,4 +331,4 @@ def _database_tied(
             return _at(team, StepPlace.BEFORE, StepPlace.PROMOTE)
         return _at(team, StepPlace.BEFORE) if is_planned and isinstance(step, DatabaseStep) else ()
 
-    return replace(database, steps=tuple(_needing(step, needs_of(step)) for step in database.steps))
+    return replace(database, steps=tuple(needing(step, needs_of(step)) for step in database.steps))

@@ -123,8 +123,10 @@ def _describe_redundant_entry(rule: Any, excluded_all: bool) -> str:
 def _check_single_writer(
     item: Parsed, path: PolicyPath, one: Any, rules: tuple[PlacementRule, ...]
 ) -> Iterator[Problem]:
-    single = one.writers == "single" or (
-        one.writers is None and one.kind == "StatefulSet" and one.replicas != "each"
+    single = (
+        one.writers == "single"
+        or one.recovery
+        or (one.writers is None and one.kind == "StatefulSet" and one.replicas != "each")
     )
     if single and sum(1 for rule in rules if rule.min_replicas > 0) > 1:
         yield item.marked.problem(

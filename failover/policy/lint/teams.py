@@ -39,6 +39,6 @@ def _namespaces(item: Parsed) -> set[str | None]:
     return {
         spec.namespace,
         *(workload.namespace for workload in spec.workloads),
-        *(step.template.namespace for step in spec.steps if step.template),
+        *(template.namespace for template in (*spec.step_templates, *spec.backup_reports)),
         *(spec.team.namespaces if spec.team else ()),
     }

@@ -103,6 +103,12 @@ def _build_manifests(
     whole = _collect_objects(made, reading)
     scopes, problems = job_scopes(item, made.written, whole=whole)
     made.note(problems)
+    # Each standby reads the backups for itself.
+    scopes |= {
+        ref: JobScope.EACH
+        for ref in map(cron_job_of, item.document.spec.backup_reports)
+        if ref in made.written
+    }
     bodies = _ManifestBuilder(made, index, scopes, whole=whole)
     objects = [bodies.manifest(read) for read in made.written.values()]
     made.note(bodies.problems)
@@ -113,7 +119,7 @@ def _build_manifests(
         made.written,
         clusters=len(made.clusters),
         awaits_suspension=item.document.spec.resume_cron_jobs == "when-suspended",
-        step_templates={cron_job_of(step.template) for step in item.document.spec.steps if step.template},
+        step_templates=set(map(cron_job_of, item.document.spec.step_templates)),
     )
     made.note(problems)
     if index is None:

@@ -357,7 +357,7 @@ class Reach:
                 ]
             claims += _object_claims(owner, self._manifests.get(owner))
             # A team that deployed this CronJob would decide what another application's step does.
-            templates = (cron_job_of(step.template) for step in spec.steps if step.template)
+            templates = map(cron_job_of, (*spec.step_templates, *spec.backup_reports))
             claims += [_ObjectClaim(owner=owner, target=SpelledObject.of_object(ref)) for ref in templates]
             # A team uses its namespaces already before its first push.
             for namespace in filter(None, (spec.namespace, *(spec.team.namespaces if spec.team else ()))):

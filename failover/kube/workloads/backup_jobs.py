@@ -1,0 +1,62 @@
+"""Reads a workload's newest backup report from a cluster's Jobs, and gives a drill's Job scratch volumes. No I/O."""
+
+from collections.abc import Iterable, Mapping
+
+from failover.kube.fence import STEP_JOB_LABEL
+from failover.kube.workloads.cron_jobs import RawObject
+
+SCRATCH_KEPT_S = 30
+"""How long a drill's Job stays after its end. Kubernetes then removes its pod, and with that the scratch claims."""
+
+
+def has_ended(job: RawObject) -> bool:
+    status = job.get("status") or {}
+    conditions = (entry["type"] for entry in status.get("conditions") or () if entry["status"] == "True")
+    may_run = status.get("active") or status.get("terminating")
+    return not may_run and not {"Complete", "Failed"}.isdisjoint(conditions)
+
+
+def newest_job_of(cron_job: RawObject, jobs: Iterable[RawObject]) -> RawObject | None:
+    """The CronJob's newest Job that has ended, or else its newest. `kubectl create job --from` also makes it the owner."""
+    uid = cron_job["metadata"]["uid"]
+    own = [
+        job
+        for job in jobs
+        if any(owner["uid"] == uid for owner in job["metadata"].get("ownerReferences") or ())
+    ]
+    return max(own, key=lambda job: (has_ended(job), job["metadata"]["creationTimestamp"]), default=None)
+
+
+def running_jobs(jobs: Iterable[RawObject], name_prefix: str) -> tuple[str, ...]:
+    """The names of a step's Jobs that have not ended. A name is the prefix, a key and an attempt."""
+    own = (job for job in jobs if STEP_JOB_LABEL in (job["metadata"].get("labels") or {}))
+    names = (job["metadata"]["name"] for job in own if not has_ended(job))
+    return tuple(sorted(name for name in names if name.rsplit("-", 2)[0] == name_prefix))
+
+
+def claims_of(job: RawObject) -> list[str]:
+    volumes = job["spec"]["template"]["spec"].get("volumes") or ()
+    return [
+        volume["persistentVolumeClaim"]["claimName"]
+        for volume in volumes
+        if volume.get("persistentVolumeClaim")
+    ]
+
+
+def use_scratch_volumes(job: RawObject, claims: Mapping[str, RawObject]) -> None:
+    """Replaces each claim of the Job by an empty one of the same class and size, which belongs to the Job's pod.
+
+    So a drill can neither change nor delete a real volume, and failover needs no permission to delete claims.
+    """
+    job["spec"]["ttlSecondsAfterFinished"] = SCRATCH_KEPT_S
+    for volume in job["spec"]["template"]["spec"].get("volumes") or ():
+        if mounted := volume.pop("persistentVolumeClaim", None):
+            real = claims[mounted["claimName"]]["spec"]
+            copied = ("accessModes", "resources", "storageClassName", "volumeMode")
+            volume["ephemeral"] = {
+                "volumeClaimTemplate": {"spec": {key: real[key] for key in copied if key in real}}
+            }
+        if template := (volume.get("ephemeral") or {}).get("volumeClaimTemplate"):
+            metadata = template.get("metadata") or {}
+            labels = {**(metadata.get("labels") or {}), STEP_JOB_LABEL: job["metadata"]["name"]}
+            template["metadata"] = metadata | {"labels": labels}

@@ -1,0 +1,226 @@
+"""Puts a backup and a restore in front of each start of a workload with `volumes: restored` in a cluster that lacks its data.
+
+    stop in the source -> its pods are gone -> backup -> restore in the target -> start
+
+This runs on the finished steps of every kind of plan, so no planner can start such a workload without its data (I69).
+"""
+
+from collections.abc import Sequence
+
+from failover.model.codec import digest
+from failover.model.ids import ClusterName, StepId
+from failover.model.policy import Application, Workload
+from failover.model.reasons import (
+    BACKUP_UNPROVEN,
+    DISCARD,
+    NO_BACKUP,
+    RESTORE_RUNS,
+    STARTS_EMPTY,
+    Refusal,
+)
+from failover.model.steps import ChangeRecordsStep, ProveGoneStep, ScaleField, ScaleStep, Step
+from failover.model.team_steps import MoveKind, StepMove, TeamStep
+from failover.model.text import short_duration
+from failover.model.values import replace
+from failover.model.volumes import VolumeMove, VolumeState, VolumeTransfer, old_data_sentence
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.losses import is_single_writer
+from failover.planner.moves.volumes import can_back_up, empty_volume_warning, loss_refusal
+from failover.planner.steps.builder import ApplicationSteps, Builder, Resize, ids
+from failover.planner.team_steps.ordering import left_out, needing, team_step
+
+
+def with_restores(fleet: FleetView, parts: Sequence[ApplicationSteps]) -> list[ApplicationSteps]:
+    if not fleet.snapshot.volumes:
+        return list(parts)
+    applications = {application.name: application for application in fleet.policy.applications}
+    return [
+        _with_restores(fleet, applications[part.plan.application], part)
+        if part.plan.application in applications
+        else part
+        for part in parts
+    ]
+
+
+def _with_restores(fleet: FleetView, application: Application, part: ApplicationSteps) -> ApplicationSteps:
+    added, moves, notes = list[Step](), list[VolumeMove](), list[str]()
+    for workload in application.restored_workloads:
+        data = fleet.snapshot.volumes.get(workload.ref)
+        start = next((step for step in _starts(part.steps) if step.workload == workload.ref), None)
+        if start is None or data is None or data.holder is None or data.holder == start.cluster:
+            continue
+        move = _volume_move(fleet, workload, data, data.holder, start.cluster)
+        if refusal := _refusal(fleet, application, workload, data, move):
+            return left_out(part, replace(refusal, application=application.name))
+        added += _transfer_steps(fleet, application, workload, move, start, part.steps)
+        moves.append(move)
+        notes += _notes(fleet, workload, data, move)
+    if not moves:
+        return part
+    plan = replace(part.plan, volumes=tuple(moves), notes=(*part.plan.notes, *notes))
+    return replace(part, plan=plan, steps=_tied(fleet, application, part.steps, added, moves))
+
+
+def _starts(steps: Sequence[Step]) -> list[ScaleStep]:
+    scales = (step for step in steps if isinstance(step, ScaleStep) and step.field is ScaleField.REPLICAS)
+    return [step for step in scales if step.before == 0 < step.after]
+
+
+def _volume_move(
+    fleet: FleetView, workload: Workload, data: VolumeState, source: ClusterName, target: ClusterName
+) -> VolumeMove:
+    transfer, backup = VolumeTransfer.LAST_BACKUP, None
+    if STARTS_EMPTY in fleet.request.overrides:
+        fleet.overrides_used.add(STARTS_EMPTY)
+        transfer = VolumeTransfer.NONE
+    elif fleet.request.accepts_loss and fleet.unplanned:
+        transfer = VolumeTransfer.REPORTED_BACKUP
+        backup = data.recovery_point(target, fleet.snapshot.now.wall).backup
+    return VolumeMove(
+        workload=workload.ref,
+        source=source,
+        target=target,
+        transfer=transfer,
+        backup=backup,
+        discards=target in data.old_data and transfer is not VolumeTransfer.NONE,
+    )
+
+
+def _refusal(
+    fleet: FleetView, application: Application, workload: Workload, data: VolumeState, move: VolumeMove
+) -> Refusal | None:
+    template = workload.recovery.restore.job if workload.recovery else None
+    report, ref, target = data.report_of(move.target), workload.ref, move.target
+    if template and report.restoring:
+        job = report.restoring[0]
+        return Refusal(
+            code=RESTORE_RUNS,
+            sentence=f"Job {job} may still write to the volumes of {ref} in {target}. Wait for its end, or stop it there "
+            f"with `kubectl -n {template.namespace} delete job {job} --cascade=foreground`",
+        )
+    if move.transfer is VolumeTransfer.REPORTED_BACKUP and move.backup is None:
+        why = data.recovery_point(target, fleet.snapshot.now.wall).problem
+        return Refusal(code=NO_BACKUP, sentence=f"{target} has no backup of {ref} to restore: {why}")
+    if move.transfer is VolumeTransfer.LAST_BACKUP and not can_back_up(fleet, move.source):
+        return loss_refusal(fleet, application, workload)
+    if move.discards and not fleet.request.discards:
+        sentence = f"{old_data_sentence(ref, target)}. Save the files that you need, then add --discard"
+        return Refusal(code=DISCARD, sentence=sentence)
+    if move.transfer is VolumeTransfer.LAST_BACKUP and not report.backups:
+        why = report.unread or report.problem or "its report lists no backup"
+        unproven = Refusal(
+            code=BACKUP_UNPROVEN,
+            sentence=f"{ref} is not stopped, because {target} may be unable to restore it: {why}",
+            overridable=True,
+        )
+        return None if fleet.overridden(unproven) else unproven
+    return None
+
+
+def _transfer_steps(
+    fleet: FleetView,
+    application: Application,
+    workload: Workload,
+    move: VolumeMove,
+    start: ScaleStep,
+    planned: Sequence[Step],
+) -> list[Step]:
+    """The steps between the stop that is `planned` and the start, and the stops that the plan lacks."""
+    assert workload.recovery is not None
+    own_proofs = {
+        step.cluster: step
+        for step in planned
+        if isinstance(step, ProveGoneStep) and step.workload == workload.ref
+    }
+    first_needs = tuple(name for name in start.needs if name not in ids(own_proofs.values()))
+    stopping = [move.target] if move.target in fleet.snapshot.volumes[workload.ref].old_data else []
+    stopping += [move.source] if move.transfer is VolumeTransfer.LAST_BACKUP else []
+    reason = "no pod may use the volumes while they are copied"
+    stops = (
+        Resize(cluster=cluster, workload=workload.ref, before=state.wanted, after=0, reason=reason)
+        for cluster in stopping
+        if cluster not in own_proofs and (state := fleet.read_state(cluster, workload.ref)) and state.exists
+    )
+    steps = Builder(application=application.name).move_writer(stops, (), first_needs)
+    if move.transfer is VolumeTransfer.NONE:
+        return steps
+    jobs = StepMove(
+        id=digest((application.name, workload.ref, fleet.snapshot.now.wall))[:10],
+        application=application.name,
+        during=MoveKind.FAILBACK
+        if fleet.returns
+        else MoveKind.FAILOVER
+        if fleet.unplanned
+        else MoveKind.DRAIN,
+        sources=(move.source,),
+        target=move.target,
+        lost=() if can_back_up(fleet, move.source) else (move.source,),
+        workload=str(workload.ref),
+    )
+    needs = (*start.needs, *ids(step for step in steps if isinstance(step, ProveGoneStep)))
+    if move.transfer is VolumeTransfer.LAST_BACKUP:
+        backup = team_step(workload.recovery.backup, jobs, move.source)
+        steps.append(replace(backup, needs=needs, reason=f"backs up the volumes of {workload.ref}"))
+        needs = (*needs, backup.id)
+    restore = team_step(workload.recovery.restore, jobs, move.target)
+    reason = f"replaces the volumes of {workload.ref} by {move.backup or 'that backup'}"
+    return [*steps, replace(restore, needs=needs, backup=move.backup, reason=reason)]
+
+
+def _tied(
+    fleet: FleetView,
+    application: Application,
+    planned: Sequence[Step],
+    added: Sequence[Step],
+    moves: Sequence[VolumeMove],
+) -> tuple[Step, ...]:
+    """No single writer starts before all restores have succeeded, so that after a failure all restart in the source."""
+    writers = {workload.ref for workload in application.workloads if is_single_writer(fleet, workload)}
+    starts = [step for step in _starts(planned) if step.workload in writers]
+    transfers = ids(
+        step for step in added if isinstance(step, ProveGoneStep | TeamStep) and not _is_backup(step)
+    )
+    replaces_old_data = any(move.target in fleet.snapshot.volumes[move.workload].old_data for move in moves)
+
+    def needs_of(step: Step) -> tuple[StepId, ...]:
+        if step in starts:
+            return transfers
+        return ids(starts) if replaces_old_data and isinstance(step, ChangeRecordsStep) else ()
+
+    tied, position = [needing(step, needs_of(step)) for step in planned], planned.index(starts[0])
+    return (*tied[:position], *added, *tied[position:])
+
+
+def _is_backup(step: Step) -> bool:
+    return isinstance(step, TeamStep) and step.in_source
+
+
+def _notes(fleet: FleetView, workload: Workload, data: VolumeState, move: VolumeMove) -> list[str]:
+    """Says what the move loses, and how long the workload is down."""
+    assert workload.recovery is not None
+    ref, last_downtime_s = workload.ref, data.record.downtime_s if data.record else None
+    notes = [f"the old data of {ref} in {move.target} is overwritten"] if move.discards else []
+    restore = f"a restore last took {short_duration(data.restore_s)}" if data.restore_s is not None else ""
+    if move.transfer is VolumeTransfer.NONE:
+        return [empty_volume_warning(workload, move.target)]
+    if move.backup is not None:
+        age = short_duration(max(0.0, (fleet.snapshot.now.wall - move.backup.recovery_point).total_seconds()))
+        notes.append(
+            f"{ref} starts in {move.target} with {move.backup}, which is {age} old: later writes are lost"
+        )
+        if can_back_up(fleet, move.source):
+            notes.append(
+                f"{move.source} answers, so without --accept-loss a last backup would keep all writes"
+            )
+        return notes
+    if last_downtime_s is not None:
+        estimate = f"its last move took {short_duration(last_downtime_s)}"
+    else:
+        estimate = (
+            restore
+            or f"never measured; each Job may take {short_duration(workload.recovery.restore.timeout_s)}"
+        )
+    return [
+        *notes,
+        f"{ref} loses no write, but is down while it is backed up, restored and started (downtime: {estimate})",
+    ]
