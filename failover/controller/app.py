@@ -47,6 +47,7 @@ from failover.controller.status.outlook import LossOutlook
 from failover.controller.status.service import ServiceRows
 from failover.controller.status.traffic import add_metrics
 from failover.controller.status.unserved import Unserved
+from failover.controller.status.volumes import VolumeRows
 from failover.controller.storage.backup_watch import BackupWatch
 from failover.controller.storage.baseline_keeper import COPY_EVERY_S, BaselineKeeper
 from failover.controller.storage.journal_reader import JournalReader
@@ -138,6 +139,7 @@ class Controller:
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = MonitoringGapWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), LossOutlook(context)
+        self._volume_rows = VolumeRows(context)
         self._history_rows = HistoryRows()
         self._looks = Looks(context, self.pace.notes_every_s)
         context.observed.on_sign = self._looks.note_sign
@@ -475,6 +477,8 @@ class Controller:
         found["incidents"] = self.conditions.incidents.rows()
         if self.policy.databases:
             found["databases"] = database_rows(self.context)
+        if restored := self._volume_rows.rows():
+            found["restored_volumes"] = restored
         add_metrics(found, self.context.traffic)
         if (drills := drills_row(self.context)) is not None:
             add_estimated_misses(drills, found["incidents"])

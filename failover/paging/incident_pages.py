@@ -131,9 +131,8 @@ class IncidentPager:
         if any(page.key == decision.key for page in self._sent):
             return False
         faults = [page for page in told if not _is_decision(page.code)]
-        if (
-            decision.code == "step-asks"
-        ):  # its command names no run, so a later move's question has the same one
+        if decision.code in ("step-asks", "restore-waits", "restore-blocked"):
+            # Its command names no run, so a later move's question has the same one.
             return any(
                 decision.commands[0] in page.commands
                 and seconds_of(decision.since) - seconds_of(page.since) < SAME_QUESTION_S

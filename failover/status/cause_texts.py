@@ -317,7 +317,7 @@ def _describe_decision(status: Status, request: Condition, *, is_lead: bool) -> 
     """What the person must know before typing the command: for a promotion, which writes it may lose."""
     if request.kind.part is CausePart.DATABASE:
         return _first_sentence(request.sentence.removeprefix(f"{request.summary}. ")) + "."
-    if request.runbook == "steps":
+    if request.runbook in ("steps", "volumes"):
         return request.doing if is_lead else request.sentence
     if request.code == "approval":
         return f"{capitalised(request.summary)}; `{request.commands[0]}` shows its plan."

@@ -28,7 +28,7 @@ from failover.status.times import seconds_of
 
 CAPACITY_RULES = ("capacity-floor", "no-target")
 """The rules that refuse a move because the other clusters cannot take its replicas."""
-PLANNED_WAITS = ("approval", "recommended", "step-asks")
+PLANNED_WAITS = ("approval", "recommended", "step-asks", "restore-waits")
 
 
 @value_type

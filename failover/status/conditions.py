@@ -29,6 +29,7 @@ from failover.status.of_space import store_space_conditions
 from failover.status.of_steps import step_conditions
 from failover.status.of_suspensions import suspension_conditions
 from failover.status.of_unlisted import unlisted_workload_conditions
+from failover.status.of_volumes import RESTORE_BLOCKED, RESTORE_WAITS, late_backup_conditions, with_discard
 from failover.status.of_zone_refusals import zone_refusal_conditions
 from failover.status.outages import domains_of, outages
 
@@ -48,6 +49,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_outages.outage_conditions(status, found, now),
         *zone_refusal_conditions(status),
         *database_conditions(status),
+        *late_backup_conditions(status),
         *dead_address_conditions(status),
         *blocked_probe_conditions(status),
         *failing_client_conditions(status),
@@ -71,7 +73,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *of_fleet.alert_conditions(status, found),
         *of_applications.replica_conditions(status),
         *of_outages.recommendation_conditions(status),
-        *failback_conditions(status, now),
+        *(with_discard(status, failback) for failback in failback_conditions(status, now)),
         *of_fleet.zone_conditions(status),
         *of_applications.survival_and_job_conditions(status, found),
         *unknown_metrics_conditions(status),
@@ -134,6 +136,14 @@ def _needs_no_page(status: Status, run_id: str, conditions: Collection[Condition
     run = next(one for one in status["runs"] if one["id"] == run_id)
     half_made = {step["application"] for step in status.get("steps", ()) if "half_made" in step}
     if half_made and half_made.issuperset(run["applications"]):  # that pages, and says more
+        return True
+    restoring = {
+        condition.subject.partition("@")[0]
+        for condition in conditions
+        if condition.code in (RESTORE_WAITS, RESTORE_BLOCKED)
+    }
+    unmoved = run["applications"] if run.get("volume_job_failure") else run.get("left_writers")
+    if unmoved and restoring.issuperset(unmoved):  # these page, with the cause and the command
         return True
     if run["actor"] != "automation" or run["run_kind"] not in ("evacuation", "steering"):
         return False

@@ -22,6 +22,7 @@ from failover.status.incident_rows import IncidentRow
 from failover.status.suspension_rows import (
     SuspensionRow,
 )
+from failover.status.volume_rows import VolumeRow
 
 Details = dict[str, Any]
 """A part that is only shown, and on which no condition depends."""
@@ -529,6 +530,12 @@ class RunRow(TypedDict):
     silent_servers: list[str]
     steps: NotRequired[str]
     """How its applications' own steps went, in few words."""
+    restores: NotRequired[bool]
+    """It moves a workload's volumes."""
+    volume_job_failure: NotRequired[str]
+    """Why its backup or restore has failed."""
+    left_writers: NotRequired[list[str]]
+    """Set if it is incomplete only because it has left these applications' single writers to a person."""
     handed_over: NotRequired[bool]
     """It is incomplete only because applications that wait for a person continue in another run."""
 
@@ -605,6 +612,8 @@ class Status(TypedDict):
     incidents: NotRequired[list[IncidentRow]]
     """The open incidents and the latest that have ended, oldest first."""
     databases: NotRequired[list[DatabaseRow]]
+    restored_volumes: NotRequired[list[VolumeRow]]
+    """The workloads with `volumes: restored`. The key `volumes` has the controllers' own disks."""
     drills: NotRequired[Drills]
     differences: NotRequired[list[DifferenceRow]]
     unlisted: NotRequired[list[UnlistedRow]]

@@ -5,7 +5,7 @@ halted, and for a while after it ends incomplete. The controller is reported whe
 leader or during a pause.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from failover.model.text import capitalised, counted, run_kind_text
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
@@ -156,6 +156,7 @@ def run_conditions(status: Status, now: float) -> Iterator[Condition]:
             _is_incomplete(run)
             and now - seconds_of(run["closed_at"]) < PARTIAL_S
             and not _is_obsolete_address_run(status, run)
+            and not _are_writers_moved(run, status["runs"][number + 1 :])
             and not any(_supersedes(one, run) for one in status["runs"][number + 1 :])
         ):
             needs_a_person = _should_page(status, run, now)
@@ -169,7 +170,11 @@ def run_conditions(status: Status, now: float) -> Iterator[Condition]:
                 since=run["closed_at"],
                 commands=_next_commands(status, run),
                 rank=Rank.DIFFERENCE if leads else DEFAULT,
-                own_runbook="dns-refuses" if run.get("refused_by") else "",
+                own_runbook="dns-refuses"
+                if run.get("refused_by")
+                else "volumes"
+                if run.get("volume_job_failure")
+                else "",
                 run=_title(run),
             )
 
@@ -231,6 +236,13 @@ def _has_its_replicas(application: ApplicationRow) -> bool:
     desired = application.get("intended")
     wanted = max(application["wanted"], desired["replicas"] if desired else 0)
     return application["ready"] >= wanted and not application.get("unread")
+
+
+def _are_writers_moved(run: RunRow, later: Iterable[RunRow]) -> bool:
+    """Whether the run has only left out single writers, whose volumes later runs have restored."""
+    restores = (other for other in later if other.get("restores") and other["state"] == "done")
+    moved = {name for other in restores for name in other["applications"]}
+    return "left_writers" in run and moved.issuperset(run["left_writers"])
 
 
 def _supersedes(later: RunRow, run: RunRow) -> bool:

@@ -14,6 +14,7 @@ from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import RefusalRow, Status
 from failover.status.of_automation import progress_of
 from failover.status.of_endpoints import missing_hosts_note
+from failover.status.of_volumes import restore_conditions, stranded_volumes
 from failover.status.outages import (
     NO_RUN_YET,
     UNFINISHED_STATES,
@@ -90,7 +91,7 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
             if outage.application
             else min(filter(None, (since[outage.clusters[0]], *opened)), default=None),
             commands=()
-            if outage.over or outage.idle or outage.run is not None
+            if outage.over or outage.idle or outage.run is not None or _needs_only_restores(status, outage)
             else (_response_command(status, outage),),
             rank=Rank.NONE if outage.idle else Rank.MOVED if outage.over else DEFAULT,
             doing=doing,
@@ -102,6 +103,12 @@ def outage_conditions(status: Status, found: list[OutagePlace], now: float) -> I
             fault=fault,
             sentence=f"{loss.summary}. {details}".strip() + missing_hosts_note(status, outage.clusters),
         )
+        yield from restore_conditions(status, outage, pages=pages)
+
+
+def _needs_only_restores(status: Status, outage: OutagePlace) -> bool:
+    """Whether each application that has clients there has its own command, which restores its volumes."""
+    return bool(outage.published) and stranded_volumes(status, outage).keys() >= set(outage.published)
 
 
 def _is_only_suspended(outage: OutagePlace) -> bool:
@@ -156,6 +163,8 @@ def _by_hand(status: Status, outage: OutagePlace) -> str:
     """The sentence that offers to move the traffic now, or says why not."""
     if outage.drain_may_hurt:
         return NO_DRAIN
+    if _needs_only_restores(status, outage):
+        return ""
     command = _response_command(status, outage)
     if command in status.get("refused_commands", ()):
         return f"A safety rule refuses a move by hand; `{command} --dry-run` says why."
@@ -281,8 +290,12 @@ def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Con
         ):
             refusals = refusals_of(status, outage)
             told += refusals
-            if not outage.starting:
-                yield from _not_moved_conditions(status, outage, refusals, held=held)
+            stranded = stranded_volumes(status, outage)
+            unexplained = [refusal for refusal in refusals if refusal["application"] not in stranded]
+            # `restore-waits` has the only command that moves these applications.
+            is_explained = _needs_only_restores(status, outage) and not unexplained
+            if not (outage.starting or is_explained):
+                yield from _not_moved_conditions(status, outage, unexplained, held=held)
     others = [item for item in standing_refusals(status) if item not in told]
     if (reasons := _format_refusals(status, others)) and any(
         item["code"] != "zone-unreadable" for item in others

@@ -14,7 +14,15 @@ from failover.status.of_suspensions import places_by_note
 from failover.status.outages import domains_of
 
 APPLICATION_CODES = frozenset(
-    {"clients-fail", "not-ready", "uneven", "cannot-start", "unclear-replicas", "application-certificate"}
+    {
+        "clients-fail",
+        "not-ready",
+        "uneven",
+        "cannot-start",
+        "unclear-replicas",
+        "application-certificate",
+        "backup-late",
+    }
 )
 """Codes whose subject starts with an application name."""
 FLEET_WIDE_PREFIXES = (

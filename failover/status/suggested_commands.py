@@ -201,7 +201,7 @@ def _unmet_permission(
         return ""
     kinds = [run["run_kind"] for run in status["runs"] if run["id"] in rest]
     of_objects = verb in ("approve", "resume-run") and any(kind not in MOVING_KINDS for kind in kinds)
-    role = Role.ADMIN if of_objects else ROLES[verb]
+    role = Role.ADMIN if of_objects or "--discard" in rest else ROLES[verb]
     if not user.role.includes(role):
         return f"for the role {role}"
     if not user.applications:

@@ -39,6 +39,15 @@ def _database(severity: Severity, rank: Rank, runbook: str) -> ConditionKind:
 _STEP = ConditionKind(
     PAGE, Rank.WAITS, TASK, "steps", counts_as="step", part=CausePart.RESPONSE, person=PersonNeeded.SEPARATELY
 )
+_RESTORE = ConditionKind(
+    PAGE,
+    Rank.WAITS,
+    TASK,
+    "volumes",
+    counts_as="guard.refused",
+    part=CausePart.RESPONSE,
+    person=PersonNeeded.SEPARATELY,
+)
 _DRIFT = ConditionKind(WARN, Rank.DIFFERENCE, TASK, "differences", part=CausePart.DRIFT)
 
 TABLE: Mapping[str, ConditionKind] = {
@@ -599,6 +608,10 @@ TABLE: Mapping[str, ConditionKind] = {
     "member-not-ready": _database(WARN, Rank.DIFFERENCE, "database-waits"),
     "host-missing": _database(WARN, Rank.DIFFERENCE, "database-waits"),
     "database-unseen": _database(WARN, Rank.DIFFERENCE, "database-waits"),
+    # Workloads with `volumes: restored`
+    "backup-late": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "volumes"),
+    "restore-waits": _RESTORE,
+    "restore-blocked": _RESTORE,
     # Drills and recovery objectives
     "drill": ConditionKind(INFO, Rank.RUNNING, NOTE, "drill", "drill {subject} of {domain} is under way"),
     "drill-away": ConditionKind(

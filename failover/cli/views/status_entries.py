@@ -199,7 +199,9 @@ def activity_entries(
             mark="*",
             text=_stopped(one.sentence if in_full else one.summary or one.sentence),
             brief=_stopped(one.summary),
-            details=(one.doing,) if one.code == "returned" and one.doing else _run_waits(status, [one]),
+            details=(one.doing,)
+            if one.code in ("returned", "drained") and one.doing
+            else _run_waits(status, [one]),
             condition=one,
         )
         yield _offering(status, entry, one.commands[0], user) if one.commands else entry

@@ -95,6 +95,10 @@ def focus_on(status: Status, name: str) -> Focus:
         ]
     if "steps" in status:
         narrowed["steps"] = [step for step in status["steps"] if step["application"] in wanted.applications]
+    if "restored_volumes" in status:
+        narrowed["restored_volumes"] = [
+            row for row in status["restored_volumes"] if row["application"] in wanted.applications
+        ]
     if "databases" in status:
         narrowed["databases"] = [
             {**row, "applications": users}

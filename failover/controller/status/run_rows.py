@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from failover.controller.runs.step_sentences import describe_blocked, describe_step
-from failover.execution.runs.outcome import RunOutcome, changing_steps, outcome_of
+from failover.execution.runs.outcome import SENTENCE_MAX, RunOutcome, changing_steps, outcome_of
 from failover.execution.runs.step_gate import (
     is_stopping,
     prerequisite_state,
@@ -16,10 +16,10 @@ from failover.model.changes import EffectResult
 from failover.model.codec import to_plain
 from failover.model.ids import RunId, StepId
 from failover.model.journal import Run, RunState, StepState
-from failover.model.reasons import STEP_WAITS
+from failover.model.reasons import STEP_WAITS, VOLUME_JOB_FAILED
 from failover.model.step_rows import StepRow, person_sentence
 from failover.model.steps import ChangeRecordsStep
-from failover.model.text import join_abbreviated, short_duration
+from failover.model.text import join_abbreviated, one_line, short_duration
 from failover.status import document
 
 if TYPE_CHECKING:  # it imports every adapter, and `failover history` needs none
@@ -96,7 +96,17 @@ def run_row(
             row["sentence"] += f"; {part.application} is left out: {part.left_out.sentence}"
     if outcome.missing and all(shortfall.code == STEP_WAITS for shortfall in outcome.missing):
         row["handed_over"] = True
+    _add_volume_facts(row, run, outcome)
     return row
+
+
+def _add_volume_facts(row: document.RunRow, run: Run, outcome: RunOutcome) -> None:
+    if any(part.volumes for part in run.plan.applications):
+        row["restores"] = True
+    if failures := [missing.sentence for missing in outcome.missing if missing.code == VOLUME_JOB_FAILED]:
+        row["volume_job_failure"] = one_line(failures[0], SENTENCE_MAX)
+    if outcome.missing and all(missing.code == "single-writer" for missing in outcome.missing):
+        row["left_writers"] = [missing.application for missing in outcome.missing]
 
 
 def _step_in_brief(step: StepRow) -> str:

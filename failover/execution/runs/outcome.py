@@ -173,6 +173,9 @@ def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> R
                 _pending_shortfalls(plan, part)
             )
             warnings += (*_promotion_warnings(part), *_kept_object_warnings(plan, part))
+    # After a failed backup or restore, the writer's replicas stay in the source. No capacity is lacking.
+    failed = {shortfall.application for shortfall in missing if shortfall.code == VOLUME_JOB_FAILED}
+    missing = [gap for gap in missing if not (gap.code == UNPLACED and gap.application in failed)]
     state = _state(plan, run, complete=not missing)
     if run is not None and state is RunState.ABORTED:
         missing.insert(0, Shortfall(application="", code="aborted", sentence=run.sentence))

@@ -22,7 +22,10 @@ def second_writer_drift(fleet: FleetView, application: Application) -> Iterator[
     has the right data.
     """
     for workload in (one for one in application.workloads if is_single_writer(fleet, one)):
-        clusters = sorted(rule.cluster for rule in workload.placement)
+        # A pod that has returned with old data gets no clients, and the failback stops it (I70).
+        data = fleet.snapshot.volumes.get(workload.ref)
+        returned = data.record.old_data if data and data.record else ()
+        clusters = sorted(rule.cluster for rule in workload.placement if rule.cluster not in returned)
         running = [one for one in clusters if _runs_in(fleet, application, workload, one)]
         if len(running) > 1 and len(running) > _copies_allowed(fleet, workload):
             old = min(running, key=lambda one: _stop_order(fleet, application, workload, one))
