@@ -49,6 +49,7 @@ from .servers.tiers import (
     PROMTOOL,
     RENDERERS,
     REQUIRE,
+    RESTIC,
     TIERS,
     VALKEY,
     Tier,
@@ -74,6 +75,7 @@ TIER_OF_FIXTURE = {
     "kubectl": KUBECTL,
     "renderers": RENDERERS,
     "valkey_tier": VALKEY,
+    "restic_tier": RESTIC,
     "promtool": PROMTOOL,
     "nginx": NGINX,
     "alertmanager_tier": ALERTMANAGER,
@@ -296,6 +298,12 @@ def others_tier() -> None:
 def valkey_tier() -> None:
     """For a test that starts Valkey servers."""
     require_tier(VALKEY)
+
+
+@pytest.fixture(scope="session")
+def restic_tier() -> None:
+    """For a test that runs restic."""
+    require_tier(RESTIC)
 
 
 def _mixed(factory: pytest.TempPathFactory, primary: str) -> Iterator[MixedPair]:

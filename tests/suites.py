@@ -86,7 +86,13 @@ LONG = (
     "teams/test_limited_token.py::test_a_dns_name_waits",
     "teams/test_limited_token.py::test_a_deploy_says_when",
 )
-NODES = ("databases/test_on_nodes.py", "e2e/", "install/", "recipes/test_on_nodes.py")
+NODES = (
+    "databases/test_on_nodes.py",
+    "e2e/",
+    "install/",
+    "recipes/test_on_nodes.py",
+    "recipes/test_volumes_on_nodes.py",
+)
 LABS = (
     "cli/test_following.py",
     "team_steps/test_commands.py",

@@ -1,4 +1,4 @@
-"""Programs that the tests take from conda-forge: Helm, Kustomize, Valkey, and the servers of an older Kubernetes.
+"""Programs that the tests take from conda-forge: Helm, Kustomize, Valkey, restic, and an older Kubernetes.
 
 `make test-all` installs them once into the cache, with micromamba. Run this file as `python -m tests.servers.conda` to do only
 that; it prints the folder to put on the PATH.
@@ -54,6 +54,7 @@ RENDERERS = Bundle(
 )
 ACTIONLINT = Bundle(name="actionlint", packages=("actionlint=1.7",), programs=("actionlint",))
 VALKEY = Bundle(name="valkey", packages=("valkey-server=9.0",), programs=("valkey-server", "valkey-cli"))
+RESTIC = Bundle(name="restic", packages=("restic=0.18.1", "jq=1.8"), programs=("restic", "jq"))
 OLDER_SERVERS = Bundle(
     name="kubernetes",
     packages=(f"kubernetes-server={OLDER_KUBERNETES}",),
@@ -63,7 +64,7 @@ OLDER_SERVERS = Bundle(
 
 def install_missing() -> bool:
     """Install every bundle that is missing; say whether all are there."""
-    bundles = (RENDERERS, OLDER_SERVERS, VALKEY)
+    bundles = (RENDERERS, OLDER_SERVERS, VALKEY, RESTIC)
     for bundle in bundles:
         if not bundle.found():
             print(f"micromamba create {' '.join(bundle.packages)}: into {bundle.folder()}.", file=sys.stderr)

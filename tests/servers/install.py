@@ -1,7 +1,7 @@
 """What `make test-all` does before the tests: see that the server tiers can run, and say which cannot.
 
-As root it installs the Debian packages that the tiers need. With micromamba it installs Helm, Kustomize, Valkey and an older
-Kubernetes from conda-forge. Under FAILOVER_REQUIRE_SERVERS=1 it also builds the
+As root it installs the Debian packages that the tiers need. With micromamba it installs Helm, Kustomize,
+Valkey, restic and an older Kubernetes from conda-forge. Under FAILOVER_REQUIRE_SERVERS=1 it also builds the
 Kubernetes servers, since the tests would fail without them. Run it as `python -m tests.servers.install`; `--long` adds
 the tiers of the long suite.
 """

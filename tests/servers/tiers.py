@@ -140,6 +140,13 @@ def valkey_problem() -> str | None:
     return f"Valkey's server and client are not installed: {_BY_MICROMAMBA}"
 
 
+def restic_problem() -> str | None:
+    """What keeps the recipe for restic from running."""
+    if conda.RESTIC.found():
+        return None
+    return f"restic and jq are not installed: {_BY_MICROMAMBA}"
+
+
 def older_kubernetes_problem() -> str | None:
     """What keeps the second control plane of a fleet from running the older Kubernetes."""
     if conda.OLDER_SERVERS.found():
@@ -251,6 +258,7 @@ OLDER_KUBERNETES = Tier(
 )
 RENDERERS = Tier(name="renderers", title="Helm and Kustomize", problem=renderers_problem)
 VALKEY = Tier(name="valkey", title="Valkey, for the recipe of steps", problem=valkey_problem)
+RESTIC = Tier(name="restic", title="restic, for the recipe of volumes", problem=restic_problem)
 PATRONI = Tier(name="patroni", title="Patroni with PostgreSQL", problem=patroni_problem)
 PROMTOOL = Tier(name="promtool", title="Prometheus and promtool", problem=promtool_problem)
 ALERTMANAGER = Tier(name="alertmanager", title="Alertmanager, as a receiver", problem=alertmanager_problem)
@@ -293,5 +301,6 @@ TIERS: tuple[Tier, ...] = (
     KUBECTL,
     RENDERERS,
     VALKEY,
+    RESTIC,
     AXE,
 )

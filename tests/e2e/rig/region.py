@@ -100,6 +100,12 @@ class Region:
         ready = f"kubectl --context {self.name} get --raw /readyz"
         until(f"the API server of {self.name}", lambda: self._laptop.attempt(ready).returncode == 0)
 
+    def kill_container(self, namespace: str, pod: str) -> None:
+        """Ends the pod's first container without warning. The kubelet starts it again."""
+        status = self.get(f"-n {namespace} pod/{pod}")["status"]["containerStatuses"][0]
+        kill = f"ctr -n k8s.io task kill --signal KILL {status['containerID'].partition('//')[2]}"
+        self._laptop.type(f"nsenter --target {self._first_pid()} --mount --pid {kill}")
+
     def cut(self) -> None:
         """Drops all IP packets to and from the region, silently. Everything in it keeps running."""
         self._laptop.type(f"nft add element bridge faults cut {{ {self.name} }}")

@@ -1,0 +1,135 @@
+# For a Deployment whose pod has the label `app: wiki` and mounts the claim `wiki`. Apply it in both clusters.
+# It needs the ConfigMap `restic` with restic.sh and CLUSTER, and the Secret `restic`. See docs/guides/volumes.md.
+apiVersion: v1
+kind: List
+items:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata: {name: wiki}
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+
+  - apiVersion: batch/v1
+    kind: CronJob
+    metadata: {name: report-backups}
+    spec:
+      schedule: "2-59/5 * * * *"   # two minutes after each backup
+      concurrencyPolicy: Forbid
+      jobTemplate:
+        spec:
+          backoffLimit: 0
+          activeDeadlineSeconds: 240
+          template:
+            spec:
+              restartPolicy: Never
+              automountServiceAccountToken: false
+              containers:
+                - &restic
+                  name: restic
+                  image: restic/restic:0.18.1
+                  command: [sh, /recipe/restic.sh]
+                  args: [report, wiki]
+                  env: [{name: CLUSTER, valueFrom: {configMapKeyRef: {name: restic, key: CLUSTER}}}]
+                  envFrom: [{secretRef: {name: restic}}]
+                  volumeMounts: [&script {name: recipe, mountPath: /recipe}]
+              volumes: [&recipe {name: recipe, configMap: {name: restic}}]
+
+  - apiVersion: batch/v1
+    kind: CronJob
+    metadata: {name: last-backup}
+    spec:
+      suspend: true
+      schedule: "0 0 31 2 *"   # never
+      jobTemplate:
+        spec:
+          backoffLimit: 1
+          template:
+            spec:
+              restartPolicy: Never
+              automountServiceAccountToken: false
+              containers:
+                - <<: *restic
+                  args: [backup]
+                  volumeMounts: &mounts
+                    - *script
+                    - {name: wiki, mountPath: /data/wiki}
+              volumes: &volumes
+                - *recipe
+                - {name: wiki, persistentVolumeClaim: {claimName: wiki}}
+
+  - apiVersion: batch/v1
+    kind: CronJob
+    metadata: {name: restore}
+    spec:
+      suspend: true
+      schedule: "0 0 31 2 *"   # never
+      jobTemplate:
+        spec:
+          backoffLimit: 1
+          template:
+            spec:
+              restartPolicy: Never
+              automountServiceAccountToken: false
+              containers: [&restore {<<: *restic, args: [restore], volumeMounts: *mounts}]
+              volumes: *volumes
+
+  # In a drill, failover replaces the claims by scratch claims.
+  - apiVersion: batch/v1
+    kind: CronJob
+    metadata: {name: check-backup}
+    spec:
+      suspend: true
+      schedule: "0 0 31 2 *"   # never
+      jobTemplate:
+        spec:
+          backoffLimit: 0
+          template:
+            spec:
+              restartPolicy: Never
+              automountServiceAccountToken: false
+              initContainers: [*restore]
+              containers:
+                - name: check   # Replace it with a check that knows your data.
+                  image: restic/restic:0.18.1
+                  command: [sh, -c, 'find /data -type f | grep -q .']
+                  terminationMessagePolicy: FallbackToLogsOnError
+                  volumeMounts: *mounts
+              volumes: *volumes
+
+  # It runs on the writer's node. In a cluster without the writer, one pod stays Pending and backs up nothing.
+  - apiVersion: batch/v1
+    kind: CronJob
+    metadata: {name: backup}
+    spec:
+      schedule: "*/5 * * * *"
+      concurrencyPolicy: Forbid
+      jobTemplate:
+        spec:
+          backoffLimit: 0
+          template:
+            spec:
+              restartPolicy: Never
+              automountServiceAccountToken: false
+              activeDeadlineSeconds: 3600   # from the pod's start
+              affinity:
+                podAffinity:
+                  requiredDuringSchedulingIgnoredDuringExecution:
+                    - topologyKey: kubernetes.io/hostname
+                      labelSelector: {matchLabels: {app: wiki}}
+              containers: [{<<: *restic, args: [backup], volumeMounts: *mounts}]
+              volumes: *volumes
+
+  - apiVersion: batch/v1
+    kind: CronJob
+    metadata: {name: forget-backups}
+    spec:
+      schedule: "33 3 * * *"
+      concurrencyPolicy: Forbid
+      jobTemplate:
+        spec:
+          backoffLimit: 1
+          template:
+            spec:
+              restartPolicy: Never
+              automountServiceAccountToken: false
+              containers: [{<<: *restic, args: [forget]}]
+              volumes: [*recipe]
