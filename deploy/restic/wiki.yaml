@@ -4,6 +4,7 @@ kind: Application
 metadata: {name: wiki}
 spec:
   mode: auto
+  onShortage: partial
   placement: [{cluster: east}, {cluster: west, group: 1}]
   workloads:
     - kind: Deployment   # or StatefulSet
