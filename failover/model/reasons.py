@@ -22,6 +22,8 @@ NO_BACKUP, BACKUP_UNPROVEN, RESTORE_RUNS, OLD_DATA = (
     "old-data",
 )
 """Refusal codes for a workload with `volumes: restored`."""
+RESTORE_FIRST = "restore-first"
+"""The rule that a person overrides to start such a workload on the volumes as they are. No hint offers that."""
 VOLUME_JOB_FAILED = "volume-job-failed"
 """A backup, restore or check was not seen to succeed."""
 SUGGEST_COMMAND = "failover policy suggest"

@@ -43,6 +43,8 @@ class BackupReport:
     problem: str = ""
     unread: str = ""
     restoring: tuple[str, ...] = ()
+    restored_claims: tuple[str, ...] = ()
+    """The claims that its restore Job mounts. Empty if that has another tool write to them."""
 
 
 UNREAD_REPORT = BackupReport(unread="its report has not been read yet")

@@ -77,6 +77,17 @@ class VolumeState:
     reports: Mapping[ClusterName, BackupReport] = field(default_factory=dict)
     restore_s: float | None = None
     """How long the latest restore took, in a move or a drill."""
+    claims: tuple[str, ...] = ()
+    """The workload's claims in the holder."""
+
+    def unrestored_claims(self, standby: ClusterName) -> str:
+        """A warning if the standby's restore leaves out some of the workload's claims, else ""."""
+        restored = self.report_of(standby).restored_claims
+        lacking = [claim for claim in self.claims if restored and claim not in restored]
+        return (
+            f"the restore in {standby} leaves out {join_abbreviated(lacking)}, which would be empty or old"
+            * bool(lacking)
+        )
 
     def report_of(self, cluster: ClusterName) -> BackupReport:
         return self.reports.get(cluster, UNREAD_REPORT)

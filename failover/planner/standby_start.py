@@ -210,6 +210,8 @@ def _plan_standby(
             faults.append(f"{workload.ref} has no backup to restore: {why}")
         elif why := _why_left_stopped(fleet, workload, state):
             lacks.append(f"{workload.ref} is not started, because {why}")
+            if data := fleet.snapshot.volumes.get(workload.ref):
+                lacks += filter(None, [data.unrestored_claims(cluster)])
         elif why := _why_start_fails(fleet, cluster, state):
             faults.append(f"{workload.ref}: {why}")
         else:

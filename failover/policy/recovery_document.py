@@ -2,7 +2,7 @@
 
 from typing import Annotated
 
-from pydantic import AfterValidator, Field
+from pydantic import AfterValidator, Field, model_validator
 
 from failover.model.team_steps import (
     JobTemplate,
@@ -45,6 +45,14 @@ class RecoveryDocument(Document):
         1800.0,
         description="When a backup, restore or check fails, scheduling included.",
     )
+
+    @model_validator(mode="after")
+    def _jobs_differ(self) -> "RecoveryDocument":
+        if len({self.report, self.backup, self.restore}) < 3 or self.check in (self.report, self.backup):
+            raise ValueError(
+                "`report`, `backup` and `restore` must be different CronJobs. Only `check` may repeat `restore`"
+            )
+        return self
 
     @property
     def templates(self) -> list[JobTemplate]:

@@ -245,6 +245,11 @@ def test_steps(reader: Reader) -> None:
     reader.follow("runbooks/steps.md", without=("failover abort RUN --reason TEXT", "failover report RUN"))
 
 
+def test_volumes(reader: Reader) -> None:
+    """The lab has no volume, and so no run to report. tests/recipes has both."""
+    reader.follow("runbooks/volumes.md", without=("failover report RUN",))
+
+
 def test_placement(reader: Reader) -> None:
     (reader.folder / "proposed").symlink_to(reader.shop.lab.policies)
     names = {"diff policies": "diff proposed", "--policies policies": "--policies proposed"}

@@ -60,6 +60,13 @@ RUN_ELSEWHERE = {
         "kubectl --context east -n cart create job first-promotion --from cronjob/valkey-promote",
         "kubectl --context east -n cart create job write-alone --from cronjob/valkey-promote",
     ),
+    "It needs restic on real nodes. tests/recipes/test_volumes_on_nodes.py types it.": (
+        "kubectl --context east -n wiki create configmap restic --from-file restic.sh --from-literal CLUSTER=east",
+        "kubectl --context east -n wiki create secret generic restic --from-env-file restic.env",
+        "kubectl --context east -n wiki apply -f deployment.yaml",
+        "failover evacuate region/east --application wiki --accept-loss --override single-writer",
+        "failover failback region/east --discard",
+    ),
     "It needs an installation. tests/install or tests/e2e types it.": (
         "failover uninstall --with-data",
         "failover install --restore backup",

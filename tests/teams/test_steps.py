@@ -100,3 +100,21 @@ def test_a_stored_push_loses_its_steps_with_their_namespace(tmp_path: Path) -> N
     assert [str(kept.job) for kept in alpha.steps] == ["alpha/given"]
     assert mentions(alpha.left_out[0], "steps[0].job ... team.namespaces")
     assert "alpha" in invalidated_pushes(accepted.result, narrow, load_bundle)
+
+
+def test_a_recovery_names_only_the_teams_own_cron_jobs(tmp_path: Path) -> None:
+    jobs = {job: f"alpha/{job}" for job in ("report", "backup", "restore")}
+    objects = (deployment(), *map(cron_job, jobs))
+
+    def workloads(**changed: str) -> list[Data]:
+        recovery = {"rpo": "5m", **jobs, **changed}
+        return [{"namespace": "alpha", "name": "web", "volumes": "restored", "recovery": recovery}]
+
+    bundle = platform(tmp_path, {"fields": ["workloads"]})
+    assert not refused_at(bundle, tmp_path, *objects, workloads=workloads())
+    for changed, facts in (
+        ({"check": "alpha/foreign"}, "not in the team's manifests"),
+        ({"report": "data/report"}, "team.namespaces"),
+    ):
+        ((problem, _),) = refused_at(bundle, tmp_path, *objects, workloads=workloads(**changed))
+        assert facts in problem

@@ -5,6 +5,7 @@ import pytest
 from failover.lab.fakes.volumes import Flaw
 from failover.model.errors import Refused
 from failover.model.journal import RunState
+from failover.model.policy import DataProbe
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH
 from tests.team_steps.stage import PROMOTE
 from tests.volumes.stage import AFTER_LOSS, BACKUP_EVERY_S, VolumeFleet, play, with_volumes
@@ -28,7 +29,7 @@ async def fail_over_and_revive(fleet: VolumeFleet) -> None:
 def test_a_drain_and_its_failback_lose_nothing_and_state_their_downtime() -> None:
     async def story(fleet: VolumeFleet) -> None:
         fleet.volumes.records[SOUTH].add(-1)
-        drain = await fleet.finish("drain")
+        drain = await fleet.finish("drain", overrides=["starts-empty"])  # for other workloads
         assert drain.state is RunState.DONE
         assert "never measured" in " ".join(drain.plan.applications[0].notes)
         assert serves(fleet) == [SOUTH]
@@ -309,12 +310,38 @@ def test_a_promotion_of_the_team_follows_the_restore() -> None:
     play(story, with_volumes(PROMOTE))
 
 
-def test_starts_empty_moves_the_workload_without_a_restore_and_marks_the_source_as_old() -> None:
+def test_an_override_moves_the_workload_without_a_restore_and_marks_the_source_as_old() -> None:
     async def story(fleet: VolumeFleet) -> None:
-        await fleet.finish("drain", overrides=["starts-empty"])
+        await fleet.finish("drain", overrides=["restore-first"])
         assert serves(fleet) == [SOUTH]
         assert fleet.steps_run() == []
         with pytest.raises(Refused, match="old data"):
             await fleet.begin("failback")
 
     play(story)
+
+
+@pytest.mark.parametrize("after_s", [0.1, 1, 4, 8, 12])
+def test_a_new_leader_finishes_a_failback_that_has_stopped_the_old_pod(after_s: float) -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fail_over_and_revive(fleet)
+        lost = fleet.lacking_in(SOUTH)
+        await fleet.begin("failback", discard=True)
+        await fleet.clock.sleep(after_s)
+        await fleet.restart_controller()
+        await fleet.until_idle()
+        assert serves(fleet) == [NORTH]
+        assert fleet.lacking_in(NORTH) == lost
+
+    play(story)
+
+
+def test_automation_leaves_a_workload_alone_while_a_long_drain_has_stopped_it() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        fleet.volumes.install(seconds=400)
+        run = await fleet.finish("drain")
+        assert (run.state, len(fleet.runs())) == (RunState.DONE, 1)
+        assert serves(fleet) == [SOUTH]
+        assert fleet.lacking_in(SOUTH) == []
+
+    play(story, with_volumes(data_probe=DataProbe(path="/healthz")))

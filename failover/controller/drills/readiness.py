@@ -19,7 +19,7 @@ from failover.model.policy import Application, Policy
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Snapshot
 from failover.model.step_ledger import NO_STEPS
-from failover.model.team_steps import MoveKind, StepSite, VolumeJob
+from failover.model.team_steps import MoveKind, StepSite
 from failover.model.text import join_abbreviated, short_duration
 from failover.model.verdict import VerdictKind
 from failover.planner.desired.served_release import missed_release
@@ -124,8 +124,8 @@ def _step_troubles(
     steps = steps_of(drain, name)
     yield from (obstacle.sentence for _, obstacle in step_obstacles(drain, steps, facts))
     # The failback is not planned yet. Its targets are the drained clusters, and any other cluster may be a source.
-    for step in application.steps_in(None):
-        if step.job is None or MoveKind.FAILBACK not in step.during or step.volume_job is VolumeJob.CHECK:
+    for step in application.steps:
+        if step.job is None or MoveKind.FAILBACK not in step.during:
             continue
         for cluster in application.clusters:
             if (cluster in drain.sources) is not (step.site is StepSite.SOURCE):

@@ -10,6 +10,7 @@ from failover.controller.state.observed import ObservedFleet
 from failover.execution.journal.volume_records import VolumeRecords
 from failover.model.errors import TargetError
 from failover.model.ids import ClusterName
+from failover.model.inventory import WorkloadState
 from failover.model.policy import Policy, Workload, WorkloadRef
 from failover.model.values import replace
 from failover.model.volume_backups import BackupReport
@@ -25,6 +26,15 @@ def _places(policy: Policy) -> Iterator[tuple[Workload, ClusterName]]:
     for application in policy.applications:
         for workload in application.restored_workloads:
             yield from ((workload, rule.cluster) for rule in workload.placement)
+
+
+def _claims_of(state: WorkloadState | None) -> tuple[str, ...]:
+    """A StatefulSet's claims end in the replica's ordinal: `data-wiki-0`, `data-wiki-1`."""
+    if state is None:
+        return ()
+    firsts = (claim.rsplit("-", 1) for claim in state.first_claims)
+    own = (f"{stem}-{int(first) + replica}" for stem, first in firsts for replica in range(state.wanted))
+    return (*state.claims, *own)
 
 
 class BackupReports:
@@ -86,8 +96,14 @@ class BackupReports:
                     for name, inventory in self._observed.inventories.items()
                     if (state := inventory.workload(ref)) and state.wanted
                 ]
+                never_read = [name for name in clusters if name not in self._observed.inventories]
+                if not running and ref not in records and len(never_read) == 1:
+                    running = never_read  # it was lost before this controller's first inventory
+                data = locate_data(records.get(ref), running)
+                holding = self._observed.inventories.get(data.holder) if data.holder else None
                 states[ref] = replace(
-                    locate_data(records.get(ref), running),
+                    data,
+                    claims=_claims_of(holding.workload(ref) if holding else None),
                     reports=reports,
                     restore_s=measured_s.get((application.name, workload.recovery.restore.name)),
                 )

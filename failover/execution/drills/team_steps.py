@@ -27,8 +27,8 @@ def why_steps_exclude(application: Application, drill: Drill, actor: str) -> str
     promotes = any(step.at is StepPlace.PROMOTE for step in application.steps)
     if promotes and application.name not in drill.applications:
         return "it has steps with `at: promote`, and the drill's `applications` do not list it"
-    if application.restored_workloads and application.name not in drill.applications:
-        return "a move stops it while its volumes are copied, and the drill's `applications` do not list it"
+    if application.restored_workloads:
+        return "a move stops it while its volumes are copied; a drill with `how: standby` proves its backup"
     for step in application.steps if actor.startswith(SCHEDULE_PREFIX) else ():
         if (step.question or step.discards_data) and step.during != (MoveKind.FAILOVER,):
             return f"its step {step.name} asks a person, so only a drill that a person starts moves it"

@@ -104,11 +104,12 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     ("host-missing", "I51", BY_NAME, "a working primary is not demoted for a standby database whose `host` does not exist in DNS"),
     ("discard", "I52", FIRM, "only `--discard` erases the writes of an old primary, or the old data on a cluster's volumes"),
     # restored volumes
+    ("restore-first", "I69", BY_NAME, "a workload with `volumes: restored` starts in another cluster only after a restore; with an override, it starts on that cluster's volumes as they are"),
     ("accept-loss", "I69", FIRM, "a backup that may lack writes is restored only with `evacuate --accept-loss`"),
     ("no-backup", "I69", FIRM, "after a loss, a workload with `volumes: restored` moves only to a cluster that reports a backup of its current data"),
     ("backup-unproven", "I69", BY_NAME, "a workload with `volumes: restored` is not stopped for a move unless the target reports that it can read backups"),
     ("restore-runs", "I69", FIRM, "no restore begins, and no workload starts, while an earlier restore may still write to its volumes"),
-    ("old-data", "I69", FIRM, "no client is sent to a cluster whose volumes have old data"),
+    ("old-data", "I70", FIRM, "no client is sent to a cluster whose volumes have old data"),
     # single changes of other objects
     ("not-ours", "I31", BY_NAME, "only objects that failover created or adopted are changed"),
     ("conflict", "I31", BY_NAME, "fields that belong to another field manager are not changed"),

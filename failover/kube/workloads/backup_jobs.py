@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping
 
 from failover.kube.fence import STEP_JOB_LABEL
 from failover.kube.workloads.cron_jobs import RawObject
+from failover.model.team_steps import job_name_of
 
 SCRATCH_KEPT_S = 30
 """How long a drill's Job stays after its end. Kubernetes then removes its pod, and with that the scratch claims."""
@@ -27,20 +28,19 @@ def newest_job_of(cron_job: RawObject, jobs: Iterable[RawObject]) -> RawObject |
     return max(own, key=lambda job: (has_ended(job), job["metadata"]["creationTimestamp"]), default=None)
 
 
-def running_jobs(jobs: Iterable[RawObject], name_prefix: str) -> tuple[str, ...]:
-    """The names of a step's Jobs that have not ended. A name is the prefix, a key and an attempt."""
+def running_jobs(jobs: Iterable[RawObject], step_name: str) -> tuple[str, ...]:
+    """The names of a step's Jobs that have not ended. A name is the step's, which may be cut short, a key and an attempt."""
+    name_prefix = job_name_of(step_name, "0" * 10, 1).rsplit("-", 2)[0]
     own = (job for job in jobs if STEP_JOB_LABEL in (job["metadata"].get("labels") or {}))
     names = (job["metadata"]["name"] for job in own if not has_ended(job))
     return tuple(sorted(name for name in names if name.rsplit("-", 2)[0] == name_prefix))
 
 
-def claims_of(job: RawObject) -> list[str]:
-    volumes = job["spec"]["template"]["spec"].get("volumes") or ()
-    return [
-        volume["persistentVolumeClaim"]["claimName"]
-        for volume in volumes
-        if volume.get("persistentVolumeClaim")
-    ]
+def claims_of(job: RawObject) -> tuple[str, ...]:
+    mounted = (
+        volume.get("persistentVolumeClaim") for volume in job["spec"]["template"]["spec"].get("volumes") or ()
+    )
+    return tuple(claim["claimName"] for claim in mounted if claim)
 
 
 def use_scratch_volumes(job: RawObject, claims: Mapping[str, RawObject]) -> None:

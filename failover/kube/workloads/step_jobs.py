@@ -30,7 +30,6 @@ from failover.model.team_steps import (
     StepJobState,
     TemplateState,
     VolumeRecovery,
-    job_name_of,
 )
 from failover.model.values import replace
 from failover.model.volume_backups import BackupReport, backups_in
@@ -73,7 +72,7 @@ class StepJobs:
                 sentence = f"{self._target}: CronJob {change.template} has changed, so no Job was created"
                 raise Conflict(sentence, target=self._target)
             job = job_from(cron_job, change.application, change.name, change.timeout_s, change.environment)
-            claims = backup_jobs.claims_of(job) if change.uses_scratch_volumes else []
+            claims = backup_jobs.claims_of(job) if change.uses_scratch_volumes else ()
         real_claims = {name: await self._real_claim(change.template.namespace, name) for name in claims}
         if change.uses_scratch_volumes:
             with self._parsing(f"CronJob {change.template}"):
@@ -99,34 +98,44 @@ class StepJobs:
 
     async def read_report(self, recovery: VolumeRecovery) -> BackupReport:
         """See `Cluster.read_backup_report`."""
-        report, restore = recovery.report, recovery.restore.job
+        restore = recovery.restore.job
         assert restore is not None
         try:
-            cron_job = await self._find(_template_path(report))
-            namespaces = {report.namespace, restore.namespace}
-            listed = {namespace: await self._transport.get(_jobs_path(namespace)) for namespace in namespaces}
+            namespaces = {recovery.report.namespace, restore.namespace}
+            jobs = {
+                name: (await self._transport.get(_jobs_path(name))).get("items") or () for name in namespaces
+            }
+            report = await self._newest_report(recovery.report, jobs[recovery.report.namespace])
+            template = await self._find(_template_path(restore))
         except MissingPermission as error:
             return BackupReport(problem=missing_permission(error.right))
+        with self._parsing(f"CronJob {restore}"):
+            return replace(
+                report,
+                restoring=backup_jobs.running_jobs(jobs[restore.namespace], recovery.restore.name),
+                restored_claims=backup_jobs.claims_of(template["spec"]["jobTemplate"]) if template else (),
+            )
+
+    async def _newest_report(self, report: JobTemplate, jobs: Sequence[RawObject]) -> BackupReport:
+        cron_job = await self._find(_template_path(report))
+        if cron_job is None:
+            return BackupReport(problem=missing_template(report))
         with self._parsing(f"the Jobs of CronJob {report}"):
-            prefix = job_name_of(recovery.restore.name, "0" * 10, 1).rsplit("-", 2)[0]
-            restoring = backup_jobs.running_jobs(listed[restore.namespace]["items"] or (), prefix)
-            if cron_job is None:
-                return BackupReport(problem=missing_template(report), restoring=restoring)
             if cron_job["spec"].get("suspend"):
-                return BackupReport(problem=f"CronJob {report} is suspended", restoring=restoring)
-            job = backup_jobs.newest_job_of(cron_job, listed[report.namespace]["items"] or ())
+                return BackupReport(problem=f"CronJob {report} is suspended")
+            job = backup_jobs.newest_job_of(cron_job, jobs)
             if job is None:
-                return BackupReport(problem=f"CronJob {report} has no finished Job", restoring=restoring)
-            name = job["metadata"]["name"]
-            pods = await self._transport.get(
-                f"/api/v1/namespaces/{report.namespace}/pods?labelSelector={quote(f'job-name={name}')}"
+                return BackupReport(problem=f"CronJob {report} has no finished Job")
+            selector = quote(f"job-name={job['metadata']['name']}")
+            listed = await self._transport.get(
+                f"/api/v1/namespaces/{report.namespace}/pods?labelSelector={selector}"
             )
-            state = judge_job(job, pods["items"] or [], self._clock.now().wall)
-        if state.stage is JobStage.SUCCEEDED and not pods["items"]:
-            return BackupReport(
-                unread=f"the pod of Job {name} is gone, and its answer with it", restoring=restoring
-            )
-        return replace(report_from(report, state), restoring=restoring)
+            state = judge_job(job, listed["items"] or [], self._clock.now().wall)
+            if state.stage is JobStage.SUCCEEDED and not listed["items"]:
+                return BackupReport(
+                    unread=f"the newest Job of CronJob {report} has lost its pod, and so its answer"
+                )
+        return report_from(report, state)
 
     async def read(self, namespace: str, name: str) -> StepJobState:
         """See `Cluster.read_step_job`."""

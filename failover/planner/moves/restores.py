@@ -14,12 +14,12 @@ from failover.model.reasons import (
     BACKUP_UNPROVEN,
     DISCARD,
     NO_BACKUP,
+    RESTORE_FIRST,
     RESTORE_RUNS,
-    STARTS_EMPTY,
     Refusal,
 )
 from failover.model.steps import ChangeRecordsStep, ProveGoneStep, ScaleField, ScaleStep, Step
-from failover.model.team_steps import MoveKind, StepMove, TeamStep
+from failover.model.team_steps import StepMove, TeamStep
 from failover.model.text import short_duration
 from failover.model.values import replace
 from failover.model.volumes import VolumeMove, VolumeState, VolumeTransfer, old_data_sentence
@@ -27,6 +27,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.moves.volumes import can_back_up, empty_volume_warning, loss_refusal
 from failover.planner.steps.builder import ApplicationSteps, Builder, Resize, ids
+from failover.planner.team_steps.moves import move_kind
 from failover.planner.team_steps.ordering import left_out, needing, team_step
 
 
@@ -47,7 +48,11 @@ def _with_restores(fleet: FleetView, application: Application, part: Application
     for workload in application.restored_workloads:
         data = fleet.snapshot.volumes.get(workload.ref)
         start = next((step for step in _starts(part.steps) if step.workload == workload.ref), None)
-        if start is None or data is None or data.holder is None or data.holder == start.cluster:
+        if start is None or data is None or data.holder == start.cluster:
+            continue
+        if data.holder is None:
+            if refusal := _unknown_holder_refusal(fleet, application, workload, data):
+                return left_out(part, refusal)
             continue
         move = _volume_move(fleet, workload, data, data.holder, start.cluster)
         if refusal := _refusal(fleet, application, workload, data, move):
@@ -66,12 +71,33 @@ def _starts(steps: Sequence[Step]) -> list[ScaleStep]:
     return [step for step in scales if step.before == 0 < step.after]
 
 
+def _minimums(steps: Sequence[Step]) -> list[ScaleStep]:
+    scales = (
+        step for step in steps if isinstance(step, ScaleStep) and step.field is ScaleField.AUTOSCALER_MIN
+    )
+    return [step for step in scales if step.after > step.before]
+
+
+def _unknown_holder_refusal(
+    fleet: FleetView, application: Application, workload: Workload, data: VolumeState
+) -> Refusal | None:
+    """Only a workload that is seen to run nowhere starts without a restore, and only in a deploy or a `sync`."""
+    is_read = all(fleet.was_inspected(rule.cluster, workload.ref) for rule in workload.placement)
+    if is_read and not data.running and not fleet.sources:
+        return None
+    if RESTORE_FIRST in fleet.request.overrides:
+        fleet.overrides_used.add(RESTORE_FIRST)
+        return None
+    sentence = f"{workload.ref} is not started, because no cluster is known to have its current data"
+    return Refusal(code=RESTORE_FIRST, sentence=sentence, application=application.name)
+
+
 def _volume_move(
     fleet: FleetView, workload: Workload, data: VolumeState, source: ClusterName, target: ClusterName
 ) -> VolumeMove:
     transfer, backup = VolumeTransfer.LAST_BACKUP, None
-    if STARTS_EMPTY in fleet.request.overrides:
-        fleet.overrides_used.add(STARTS_EMPTY)
+    if RESTORE_FIRST in fleet.request.overrides:
+        fleet.overrides_used.add(RESTORE_FIRST)
         transfer = VolumeTransfer.NONE
     elif fleet.request.accepts_loss and fleet.unplanned:
         transfer = VolumeTransfer.REPORTED_BACKUP
@@ -132,7 +158,10 @@ def _transfer_steps(
         for step in planned
         if isinstance(step, ProveGoneStep) and step.workload == workload.ref
     }
-    first_needs = tuple(name for name in start.needs if name not in ids(own_proofs.values()))
+    # An autoscaler's minimum can start a pod too, so it is raised after the restore.
+    minimums = ids(step for step in _minimums(planned) if step.workload == workload.ref)
+    start_needs = tuple(name for name in start.needs if name not in minimums)
+    first_needs = tuple(name for name in start_needs if name not in ids(own_proofs.values()))
     stopping = [move.target] if move.target in fleet.snapshot.volumes[workload.ref].old_data else []
     stopping += [move.source] if move.transfer is VolumeTransfer.LAST_BACKUP else []
     reason = "no pod may use the volumes while they are copied"
@@ -147,17 +176,13 @@ def _transfer_steps(
     jobs = StepMove(
         id=digest((application.name, workload.ref, fleet.snapshot.now.wall))[:10],
         application=application.name,
-        during=MoveKind.FAILBACK
-        if fleet.returns
-        else MoveKind.FAILOVER
-        if fleet.unplanned
-        else MoveKind.DRAIN,
+        during=move_kind(fleet),
         sources=(move.source,),
         target=move.target,
         lost=() if can_back_up(fleet, move.source) else (move.source,),
         workload=str(workload.ref),
     )
-    needs = (*start.needs, *ids(step for step in steps if isinstance(step, ProveGoneStep)))
+    needs = (*start_needs, *ids(step for step in steps if isinstance(step, ProveGoneStep)))
     if move.transfer is VolumeTransfer.LAST_BACKUP:
         backup = team_step(workload.recovery.backup, jobs, move.source)
         steps.append(replace(backup, needs=needs, reason=f"backs up the volumes of {workload.ref}"))
@@ -176,7 +201,7 @@ def _tied(
 ) -> tuple[Step, ...]:
     """No single writer starts before all restores have succeeded, so that after a failure all restart in the source."""
     writers = {workload.ref for workload in application.workloads if is_single_writer(fleet, workload)}
-    starts = [step for step in _starts(planned) if step.workload in writers]
+    starts = [step for step in (*_minimums(planned), *_starts(planned)) if step.workload in writers]
     transfers = ids(
         step for step in added if isinstance(step, ProveGoneStep | TeamStep) and not _is_backup(step)
     )
@@ -187,7 +212,7 @@ def _tied(
             return transfers
         return ids(starts) if replaces_old_data and isinstance(step, ChangeRecordsStep) else ()
 
-    tied, position = [needing(step, needs_of(step)) for step in planned], planned.index(starts[0])
+    tied, position = [needing(step, needs_of(step)) for step in planned], min(map(planned.index, starts))
     return (*tied[:position], *added, *tied[position:])
 
 
@@ -200,6 +225,7 @@ def _notes(fleet: FleetView, workload: Workload, data: VolumeState, move: Volume
     assert workload.recovery is not None
     ref, last_downtime_s = workload.ref, data.record.downtime_s if data.record else None
     notes = [f"the old data of {ref} in {move.target} is overwritten"] if move.discards else []
+    notes += filter(None, [data.unrestored_claims(move.target)])
     restore = f"a restore last took {short_duration(data.restore_s)}" if data.restore_s is not None else ""
     if move.transfer is VolumeTransfer.NONE:
         return [empty_volume_warning(workload, move.target)]

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload
-from failover.model.reasons import ACCEPT_LOSS, STARTS_EMPTY, Refusal
+from failover.model.reasons import ACCEPT_LOSS, RESTORE_FIRST, STARTS_EMPTY, Refusal
 from failover.model.text import short_duration
 from failover.planner.fleet_view import FleetView
 
@@ -42,7 +42,7 @@ def can_back_up(fleet: FleetView, cluster: ClusterName) -> bool:
 def needs_accepted_loss(fleet: FleetView, workload: Workload) -> bool:
     """Whether only a reported backup could move the workload, and no person has accepted that."""
     data, request = fleet.snapshot.volumes.get(workload.ref), fleet.request
-    if data is None or data.holder is None or request.accepts_loss or STARTS_EMPTY in request.overrides:
+    if data is None or data.holder is None or request.accepts_loss or RESTORE_FIRST in request.overrides:
         return False
     return not can_back_up(fleet, data.holder)
 
@@ -115,9 +115,9 @@ def clusters_with_its_data(
         for rule in workload.placement
         if (state := fleet.state(rule.cluster, workload.ref))
     }
-    if data := fleet.snapshot.volumes.get(workload.ref):
-        return [data.holder] if data.holder else []
-    if not stays_with_its_data(fleet, workload):
+    if (data := fleet.snapshot.volumes.get(workload.ref)) and data.holder:
+        return [data.holder]
+    if not (workload.recovery or stays_with_its_data(fleet, workload)):
         return []
     found = [name for name, state in states.items() if state.has_volumes]
     # A cluster that it was moved away from has the older data.

@@ -119,7 +119,7 @@ def planned_move(
         # The time keeps a move apart from those of a journal that was lost, whose Jobs may still exist.
         id=digest((application.name, fleet.snapshot.now.wall))[:10],
         application=application.name,
-        during=_kind(fleet),
+        during=move_kind(fleet),
         sources=sources,
         target=new_primary if promotes or not returning else returning[0],
         promotes=promotes,
@@ -134,7 +134,7 @@ def _continues(fleet: FleetView, earlier: MoveRecord, change: ServingChange) -> 
         return False
     if fleet.returns or move.during is MoveKind.FAILBACK:
         return fleet.returns and move.during is MoveKind.FAILBACK and move.target in fleet.sources
-    if move.during is not _kind(fleet) and not (earlier.moved_clients or earlier.promotion):
+    if move.during is not move_kind(fleet) and not (earlier.moved_clients or earlier.promotion):
         return False  # an outage that overtakes a drain has other steps, and must not wait for the drain's
     if earlier.moved_clients and not change.leaving.issubset(move.sources):
         return False
@@ -174,7 +174,7 @@ def _primaries(
     return (running, running) if running is not None and running in change.after else (old, new)
 
 
-def _kind(fleet: FleetView) -> MoveKind:
+def move_kind(fleet: FleetView) -> MoveKind:
     if fleet.returns:
         return MoveKind.FAILBACK
     request = fleet.request

@@ -1,4 +1,4 @@
-"""Checks an Application's `steps` against the rest of the policy. `step_document.py` checks each step alone.
+"""Checks an Application's `steps`, and its workloads' `recovery`, against the rest of the policy. `step_document.py` checks each step alone.
 
 Clients must not overtake a step that has to precede them. Failovers, drains and failbacks wait for such a step. Suspensions,
 rebalancing and a provider's health checks do not: it is an error if they are certain to act first, and a warning if they may.
@@ -17,7 +17,7 @@ from failover.policy.documents import (
 )
 from failover.policy.lint.known_names import KnownNames, placement_clusters
 from failover.policy.lint.name_endpoints import publishable_clusters
-from failover.policy.step_document import StepDocument
+from failover.policy.step_document import StepDocument, template_of
 
 CONTROLLER_NAMESPACE = "failover"
 Finding = tuple[str, bool]
@@ -34,6 +34,7 @@ def check_steps(parsed: Sequence[Parsed], known: KnownNames) -> Iterator[Problem
         spec, findings = item.document.spec, list[tuple[int, Finding]]()
         for number in range(len(spec.steps)):
             yield from _check_step(item, number)
+        yield from _check_recoveries(item, known, prepared)
         if item.repaired:  # a rejected field has its default, about which the checks below would mislead
             continue
         # Each of these is reported once, at the first step that it concerns.
@@ -52,18 +53,8 @@ def _check_step(item: Parsed, number: int) -> Iterator[Problem]:
         yield problem((*path, "name"), f"there is already a step {step.name}: give each step its own name")
     if step.template is None:
         return
-    if step.template.namespace == CONTROLLER_NAMESPACE:
-        sentence = (
-            f"a Job in the namespace {CONTROLLER_NAMESPACE} could read the controllers' kubeconfigs and keys: "
-            "put the CronJob into the application's namespace"
-        )
-        yield problem((*path, "job"), sentence)
-    elif step.template.namespace == "kube-system":
-        sentence = (
-            "the permission to create Jobs in kube-system amounts to cluster-admin: "
-            "put the CronJob into the application's namespace"
-        )
-        yield problem((*path, "job"), sentence, warning=True)
+    for sentence, warning in _namespace_findings(step.template.namespace):
+        yield problem((*path, "job"), sentence, warning=warning)
     promotes_in_outage = step.at == "promote" and step.site != "source" and "failover" in step.during
     if spec.mode != "auto" or not promotes_in_outage:
         return
@@ -79,6 +70,34 @@ def _check_step(item: Parsed, number: int) -> Iterator[Problem]:
             "after the loss of a region. `acceptTwoPrimaries: true` removes the wait, at the risk of lost writes"
         )
         yield problem((*path, "at"), sentence, warning=True)
+
+
+def _namespace_findings(namespace: str) -> Iterator[Finding]:
+    remedy = "put the CronJob into the application's namespace"
+    if namespace == CONTROLLER_NAMESPACE:
+        yield (
+            f"a Job in the namespace {namespace} could read the controllers' kubeconfigs and keys: {remedy}",
+            False,
+        )
+    elif namespace == "kube-system":
+        yield f"the permission to create Jobs in kube-system amounts to cluster-admin: {remedy}", True
+
+
+def _check_recoveries(item: Parsed, known: KnownNames, prepared: set[str]) -> Iterator[Problem]:
+    spec = item.document.spec
+    for number, workload in enumerate(spec.workloads):
+        if workload.recovery is None:
+            continue
+        templates = (template_of(workload.recovery.report), *workload.recovery.templates)
+        findings = [finding for template in templates for finding in _namespace_findings(template.namespace)]
+        if not spec.dns or any(any(_provider_moves(name, known, prepared)) for name in spec.dns):
+            sentence = (
+                "a lost cluster returns with its old data and passes health checks, so a load balancer or DNS provider may "
+                "send it clients: let only failover publish the application, or disable that cluster there after a loss"
+            )
+            findings.append((sentence, True))
+        for sentence, warning in dict.fromkeys(findings):
+            yield item.marked.problem(("spec", "workloads", number, "recovery"), sentence, warning=warning)
 
 
 def _precedes_clients(step: StepDocument) -> bool:

@@ -18,6 +18,7 @@ from failover.model.ids import ApplicationName
 from failover.model.objects import Manifests, ObjectRef, cron_job_of
 from failover.model.policy import WorkloadRef
 from failover.model.records import SWITCHES
+from failover.model.team_steps import JobTemplate
 from failover.model.workload_kinds import DEFAULT_KINDS, guessed_plural
 from failover.policy.compile import Parsed, compile_fleet, documents_of, identifiers_of, zones_of
 from failover.policy.documents import (
@@ -32,7 +33,7 @@ from failover.policy.documents import (
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.marked import Path_, dotted
 from failover.policy.placing import ref_of, refs_of, resolve_placement
-from failover.policy.step_document import compile_step
+from failover.policy.step_document import compile_step, template_of
 from failover.policy.teams.hosts import HostClaim, host_problem, host_taken, manifest_hosts, platform_hosts
 from failover.policy.teams.overlay import Team
 
@@ -106,6 +107,11 @@ class Reach:
         """Yields what the team's `workloads`, `steps` and `dns` may not say, by path in `spec`."""
         yield from self._workload_breaches(team)
         yield from self._step_breaches(team)
+        for number, entry in enumerate(
+            team.merged.document.spec.workloads if "workloads" in team.own_fields else ()
+        ):
+            if sentence := self._recovery_problem(team, entry):
+                yield ("workloads", number, "recovery"), sentence
         for number, dns in enumerate(team.merged.document.spec.dns if "dns" in team.own_fields else ()):
             for path, sentence in self._dns_breaches(team, dns, self.hosts):
                 yield ("dns", number, *path), sentence
@@ -135,24 +141,34 @@ class Reach:
         Any other CronJob, even in the team's namespace, may have pods that `team.allow` forbids, or may be meant to run only
         with the platform's `discardsData`. The team's own it could already start at any time and in any mode, by a schedule.
         """
-        deployed = team.assembled.written if team.assembled else {}
         for number, step in enumerate(team.merged.document.spec.steps if "steps" in team.own_fields else ()):
             if step.template is None or compile_step(step) in map(
                 compile_step, team.platform.document.spec.steps
             ):
                 continue
-            ref = cron_job_of(step.template)
-            if ref.namespace not in team.boundary.namespaces:
-                sentence = namespace_not_allowed(ref.namespace)
-            elif ref in deployed:
-                sentence = self.object_problem(team, ref)
-            else:
-                sentence = self.object_problem(team, ref) or (
-                    f"{ref} is not in the team's manifests, and a team's step may run only the team's own CronJobs: "
-                    "add it, or ask the platform administrator to write this step, and repeat it exactly"
-                )
-            if sentence:
+            if sentence := self._template_problem(team, step.template):
                 yield ("steps", number, "job"), sentence
+
+    def _recovery_problem(self, team: Team, entry: WorkloadDocument) -> str:
+        """As for steps: a `recovery` names the team's own CronJobs, or repeats the platform's for the same workload."""
+        given = (
+            own.recovery for own in team.platform.document.spec.workloads if refs_of(own) == refs_of(entry)
+        )
+        if entry.recovery is None or entry.recovery in given:
+            return ""
+        templates = (template_of(entry.recovery.report), *entry.recovery.templates)
+        return next(filter(None, (self._template_problem(team, template) for template in templates)), "")
+
+    def _template_problem(self, team: Team, template: JobTemplate) -> str:
+        ref = cron_job_of(template)
+        if ref.namespace not in team.boundary.namespaces:
+            return namespace_not_allowed(ref.namespace)
+        if team.assembled and ref in team.assembled.written:
+            return self.object_problem(team, ref)
+        return self.object_problem(team, ref) or (
+            f"{ref} is not in the team's manifests, and a team's step may run only the team's own CronJobs: "
+            "add it, or ask the platform administrator to write this step, and repeat it exactly"
+        )
 
     def problem(self, team: Team, target: SpelledObject, *, scales: bool) -> str:
         """Why the team may not use an object, or "". `scales`: it would set the object's replicas."""
@@ -219,7 +235,7 @@ class Reach:
             refused = {ref.name: why for ref in refs_of(entry) if (why := self._stored_problem(team, ref))}
             if entry.namespace not in team.boundary.namespaces:
                 sentences = [namespace_not_allowed(entry.namespace)]
-            elif sentence := self._selector_problem(team, entry):
+            elif sentence := self._selector_problem(team, entry) or self._recovery_problem(team, entry):
                 sentences = [sentence]
             else:
                 sentences = [f"{name} {why}" for name, why in refused.items()]
