@@ -223,7 +223,9 @@ def _plan_standby(
 
 
 def _why_left_stopped(fleet: FleetView, workload: Workload, state: WorkloadState) -> str:
-    if workload.recovery and not workload.recovery.check:
+    if workload.recovery and workload.recovery.check:
+        return "it is a single writer, so only its backup is tested"
+    if workload.recovery:
         return "it is a single writer, and its backup is not restored without a `recovery.check`"
     if is_single_writer(fleet, workload):
         return "it is a single writer"
