@@ -71,7 +71,7 @@ class LastDrill:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AuditedApplication:
-    """`rpo_s` is by database. `answer` is the worst of `forecast`, which is worst first. `last_drill`: None if never tested."""
+    """`rpo_s` is by database or workload. `answer` is the worst of `forecast`, which is worst first. `last_drill`: None if never tested."""
 
     name: str
     mode: str
@@ -195,7 +195,10 @@ def _rpos_of(application: str, status: Status, rpos: Mapping[str, float]) -> dic
         for database in status.get("databases", ())
         if application in database["applications"]
     )
-    return {name: rpos[name] for name in used if name in rpos}
+    volumes = (row for row in status.get("restored_volumes", ()) if row["application"] == application)
+    return {name: rpos[name] for name in used if name in rpos} | {
+        row["workload"]: row["rpo_s"] for row in volumes
+    }
 
 
 def _application(

@@ -34,6 +34,7 @@ from failover.status.suspension_rows import (
 )
 from failover.status.suspension_texts import suspended_answers as suspended_answers
 from failover.status.times import seconds_of
+from failover.status.volume_rows import volume_cells as volume_cells
 
 FOLD_ABOVE = 30
 CHARTS_MAX = 2

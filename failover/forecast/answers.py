@@ -18,11 +18,12 @@ from failover.forecast.team_steps import (
     step_waits,
     steps_of,
 )
+from failover.forecast.volumes import may_have_backups, restore_findings
 from failover.model.ids import ApplicationName, ClusterName, Domain
 from failover.model.plan import ApplicationPlan, Plan
 from failover.model.policy import Application, OnShortage, Policy, WorkloadRef
-from failover.model.reasons import SHORTAGES, WORKLOAD_MISSING
-from failover.model.text import counted, join_abbreviated
+from failover.model.reasons import NO_BACKUP, RESTORE_RUNS, SHORTAGES, WORKLOAD_MISSING
+from failover.model.text import counted, join_abbreviated, short_duration
 from failover.planner.databases.situation import NO_WRITER
 from failover.planner.databases.surviving import LostWriter
 from failover.planner.fleet_view import FleetView
@@ -30,7 +31,7 @@ from failover.planner.moves.losses import is_single_writer
 from failover.planner.moves.volumes import has_local_data
 from failover.planner.placement.unknown_capacity import unread_targets
 
-UNDECIDED_RULES = ("zone-unreadable", WORKLOAD_MISSING)
+UNDECIDED_RULES = ("zone-unreadable", WORKLOAD_MISSING, RESTORE_RUNS)
 """Refusals after which the outcome is unknown."""
 JUDGED_ELSEWHERE = (*SHORTAGES, NO_WRITER, "manual", "cron-job")
 """The replica counts show a shortage, `LostWriter` tells about a database, and a CronJob serves no client."""
@@ -143,10 +144,15 @@ def _read_part(
         # A shortage without a missing replica is one of ready replicas, or of replicas where the clients go.
         if refusal.code not in JUDGED_ELSEWHERE or (refusal.code in SHORTAGES and not own.unplaced):
             is_guess = refusal.code in SHORTAGES and not all(map(fleet.fresh, own.application.clusters))
+            is_guess |= refusal.code == NO_BACKUP and may_have_backups(fleet, own.application, run.lost)
             certain = refusal.code not in UNDECIDED_RULES and not is_guess
             own.obstacles.append(Obstacle(application=name, sentence=refusal.sentence, certain=certain))
     if own.waits and SINGLE_WRITER in run.by_hand.overridden:
         _note_single_writers(fleet, own)
+    if restores := list(restore_findings(fleet, own.application, own.part)):
+        own.obstacles += (finding for finding in restores if isinstance(finding, Obstacle))
+        if waits := [finding for finding in restores if isinstance(finding, WaitForPerson)]:
+            own.waits = [*waits, *(wait for wait in own.waits if wait.code != SINGLE_WRITER)]
     if all(refusal.code in ("cron-job", WORKLOAD_MISSING) for refusal in refusals):
         part = own.part if own.waits else replicas.after_suspension(run, policy, own.part)
         own.clients = clients_after(fleet, own.application, part, run.lost, shed_to)
@@ -214,6 +220,14 @@ def answer_for(
     if own.unread:
         unknown.append(f"{join_abbreviated(sorted(own.unread))} could not be read recently")
     waits = [wait.sentence for wait in own.waits]
+    recovery = recovery_of(
+        policy,
+        own.application,
+        run.lost,
+        pods_s=pods_s,
+        loses_writer=bool(own.writers),
+        steps=own.step_durations,
+    )
     recovery_s = None
     if own.fails:
         answer, reasons = ForecastAnswer.NO, list(_failures(own))
@@ -221,18 +235,15 @@ def answer_for(
         answer, reasons = ForecastAnswer.UNKNOWN, unknown + waits
     elif waits:
         answer, reasons = ForecastAnswer.PERSON, waits + own.caveats
+        if own.part.volumes:
+            reasons.append(
+                f"after the command, recovery takes about {short_duration(recovery.total_s - recovery.detection_s)}, "
+                f"with {describe_durations(own.step_durations)}"
+            )
     else:
         answer, reasons = ForecastAnswer.AUTOMATIC, list(own.caveats)
         if own.step_durations:
             reasons.append(f"the recovery time includes {describe_durations(own.step_durations)}")
-        recovery = recovery_of(
-            policy,
-            own.application,
-            run.lost,
-            pods_s=pods_s,
-            loses_writer=bool(own.writers),
-            steps=own.step_durations,
-        )
         recovery_s = recovery.total_s
     return ApplicationForecast(
         application=own.application.name,

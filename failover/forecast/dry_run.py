@@ -112,6 +112,7 @@ def dry_run(
             by_person=True,
             overrides=REASONABLE_OVERRIDES,
             accepts_loss=True,
+            discards=True,
         )
         by_hand = with_overridden(_checked_plan(assumed, situation, request, PERSON), situation, actor=PERSON)
     return LossDryRun(

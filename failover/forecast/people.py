@@ -34,6 +34,7 @@ class WaitForPerson:
     """One reason to wait for a person.
 
     `evacuates`: it ends with `failover evacuate`, after the `commands`. `approves`: its command approves a plan.
+    `options`: what `failover evacuate` needs besides overrides.
     """
 
     code: str
@@ -42,6 +43,7 @@ class WaitForPerson:
     commands: tuple[str, ...] = ()
     evacuates: bool = True
     approves: bool = False
+    options: tuple[str, ...] = ()
 
 
 def waits_of(
@@ -150,7 +152,8 @@ def commands_for(
     evacuations = []
     if any(wait.evacuates for wait in waits):
         codes = {"regions-at-once", *(wait.code for wait in waits)}
-        options = override_options(
+        options = [*dict.fromkeys(option for wait in waits for option in wait.options)]
+        options += override_options(
             RunKind.EVACUATION, [code for code in run.by_hand.overridden if code in codes]
         )
         evacuations = [command_line(RunKind.EVACUATION, str(domain), (), options) for domain in domains]

@@ -50,6 +50,21 @@ DRILL_GAUGES = {
     ),
 }
 """The drill gauges: the metric name, help text and labels for each key of a `FIGURES` event."""
+VOLUME_GAUGES = {
+    "backup_safe_until": (
+        "volume_safe_until_timestamp_seconds",
+        "Recovery point: the standby can restore every write before this time; absent if it knows no backup",
+        "application",
+        "cluster",
+        "workload",
+    ),
+    "backup_rpo": (
+        "volume_rpo_seconds",
+        "The workload's recovery point objective (rpo): how old its newest backup may be",
+        "application",
+        "workload",
+    ),
+}
 SHARE_GAUGES = {
     "traffic": (
         "application_cluster_traffic_ratio",
@@ -68,7 +83,9 @@ SHARE_GAUGES = {
 
 
 def _labels(what: str, name: str) -> list[str]:
-    """Splits a name into label values at slashes, except an etcd member's name and a page's subject, which may contain a slash."""
+    """Splits a name into label values at slashes. An etcd member's name, a page's subject and a workload keep theirs."""
+    if what in VOLUME_GAUGES:
+        return name.split("/", len(VOLUME_GAUGES[what][2:]) - 1)
     return [name] if what == "quota" else name.split("/", 1 if what == "page" else -1)
 
 
@@ -140,7 +157,7 @@ class StateGauges:
                 "database",
                 "member",
             ),
-            **{key: gauge(*words) for key, words in (DRILL_GAUGES | SHARE_GAUGES).items()},
+            **{key: gauge(*words) for key, words in (DRILL_GAUGES | SHARE_GAUGES | VOLUME_GAUGES).items()},
         }
         self._severities: dict[tuple[str, str], str] = {}
         self._figures: dict[str, str] = {}

@@ -22,7 +22,7 @@ WATCH_EVERY_S = 1.0
 VOLATILE_FIELDS = frozenset(
     {
         *("at", "age_s", "seen_at", "inventory_at", "looked_at", "expires_wall", "journal_head", "serial"),
-        *("signals", "nodes", "workloads", "quotas", "safe_until", "lag_s", "position"),
+        *("signals", "nodes", "workloads", "quotas", "safe_until", "lag_s", "position", "backup"),
     }
 )
 _DURATION = re.compile(r"\d+(\.\d+)? (s|min|h|d)\b")

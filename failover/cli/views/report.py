@@ -53,6 +53,8 @@ def write_report(
         f"replicas: {replicas['lost']} {gone}, {replicas['replaced']} requested elsewhere, {replicas['ready']} ready"
     )
     render.paragraph(f"DNS record sets: {records['changed']} changed, {records['verified']} read back")
+    for volumes in made.get("volumes", ()):
+        render.paragraph(f"volumes: {volumes['sentence']}")
     for text in (*made["missing"], *made["not_asked"]):
         render.paragraph(f"! {text}")
     for text in made["silent_servers"]:

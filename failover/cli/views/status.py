@@ -18,7 +18,7 @@ from failover.cli.views.status_entries import (
 )
 from failover.cli.views.status_focus import Focus, focus_on
 from failover.cli.views.status_safety import safety_line
-from failover.cli.views.status_tables import headline_colour, show_part_tables, show_wide
+from failover.cli.views.status_tables import headline_colour, show_part_tables, show_wide, volume_table
 from failover.model.text import counted, join_abbreviated, one_line
 from failover.model.user import User
 from failover.status.condition import Condition, Rank, Shown
@@ -95,9 +95,20 @@ def _screen_lines(
         screen,
         rows_max=TABLE_ROWS_MAX if spare is None else max(1, min(TABLE_ROWS_MAX, spare - len(body))),
     )
+    # With `-o wide`, the whole table follows.
+    volumes = volume_table(focus.status)
+    room = 0 if all_notes else TABLE_ROWS_MAX if spare is None else spare - len(body) - len(table) - 1
+    shown = volumes.rows[: max(0, min(TABLE_ROWS_MAX, room))]
+    if shown:
+        table = [
+            *table,
+            "",
+            *render.table_lines(volumes.headings, shown, optional=volumes.optional, to=screen),
+        ]
     rest = {
         "cause": len(causes[len(blocks) :]),
         "application": len(focus.status["applications"]) - listed,
+        "volume row": 0 if all_notes else len(volumes.rows) - len(shown),
         "note": len(notes) + len(entries[max(len(blocks), len(causes)) :]),
     }
     counts = ", ".join(counted(number, f"more {noun}") for noun, number in rest.items() if number)

@@ -17,7 +17,7 @@ from failover.model.reasons import if_rebuilt
 from failover.model.records import label_of
 from failover.model.text import run_kind_text, without_name
 from failover.model.user import User
-from failover.status import drill_texts
+from failover.status import drill_texts, volume_rows
 from failover.status.condition import Condition, Rank, Severity, Shown
 from failover.status.conditions import conditions_of
 from failover.status.controller_rows import EtcdMemberRow
@@ -103,6 +103,8 @@ def show_wide(status: Status, user: User | None) -> None:
         _application_table(status, status["applications"]),
         *_other_tables(status),
     ]
+    if (volumes := volume_table(status)).rows:
+        tables.insert(2, volumes)
     if instances := databases.member_rows(status, status.get("databases", ())):
         tables.insert(2, Table(headings=databases.HEADINGS, rows=instances))
     for table in tables:
@@ -121,6 +123,13 @@ def show_wide(status: Status, user: User | None) -> None:
         render.paragraph(f"etcd: {', '.join(members)}")
 
 
+def volume_table(status: Status) -> Table:
+    """The recovery points of workloads with `volumes: restored`. Those with late backups come first."""
+    volumes = sorted(status.get("restored_volumes", ()), key=lambda row: not row["late"])
+    cells = volume_rows.volume_cells(volumes, status["at"])
+    return Table(headings=volume_rows.HEADINGS, rows=cells, optional=("RPO", "ROLE"))
+
+
 def show_part_tables(status: Status, part: Status) -> None:
     """Write the tables of the clusters, applications and runs that `part` has."""
     names = {row["name"] for row in part["applications"]}
@@ -128,6 +137,7 @@ def show_part_tables(status: Status, part: Status) -> None:
     for table in (
         _cluster_table(status, part["clusters"]),
         _application_table(status, applications),
+        volume_table(part),
         run_table(part["runs"]),
     ):
         if table.rows:

@@ -51,6 +51,11 @@ def write_planned_steps(steps: Sequence[dict[str, Any]]) -> None:
 
 def _planned_course(step: dict[str, Any]) -> str:
     definition = step["definition"]
+    if definition.get("volume_job"):
+        template, limit = definition["job"], exact_duration(definition["timeout_s"])
+        return (
+            f" {step['reason']}: Job from CronJob {template['namespace']}/{template['name']}, timeout {limit}"
+        )
     if definition["site"] == "source" and step["cluster"] in step["move"]["lost"]:
         if definition["owed_if_lost"]:
             return f" stays pending: it runs when {step['cluster']} returns, and the failback waits for it"

@@ -9,7 +9,9 @@ from failover.model.inventory import PermissionProblem
 from failover.model.objects import Manifests, cron_job_of
 from failover.model.policy import Application, Policy
 from failover.model.ports import Cluster
-from failover.model.team_steps import JobTemplate, VolumeJob
+from failover.model.team_steps import JobTemplate, VolumeJob, VolumeRecovery
+from failover.model.volume_backups import BackupReport
+from failover.status.volume_rows import has_not_run
 
 
 async def check_steps(
@@ -20,7 +22,38 @@ async def check_steps(
     for application in policy.applications:
         for template in application.step_templates_at(name) if name in application.clusters else ():
             problems += await _check_template(application, template, name, cluster, manifests)
+        for recovery in application.recoveries_in(name):
+            problems += await _check_report(application, recovery, name, cluster, manifests)
     return problems
+
+
+async def _check_report(
+    application: Application,
+    recovery: VolumeRecovery,
+    name: ClusterName,
+    cluster: Cluster,
+    manifests: Collection[Manifests],
+) -> list[PermissionProblem]:
+    """It only warns of a report that is new or unread, or that lists no backup yet."""
+    try:
+        report = await cluster.read_backup_report(recovery)
+    except TargetError as error:
+        report = BackupReport(unread=str(error).removeprefix(f"{name}: "))
+    if report.backups:
+        return []
+    deployed = (wanted.ref for own in manifests if name in own.clusters for wanted in own.objects)
+    is_missing = report.problem == f"CronJob {recovery.report} does not exist"
+    awaits_deploy = is_missing and cron_job_of(recovery.report) in deployed
+    why = report.problem or report.unread or f"CronJob {recovery.report} lists no backup"
+    verdict = "it is unknown which backup" if report.unread else "no backup"
+    sentence = f"application {application.name}: {verdict} could be restored in {name}: {why}"
+    return [
+        PermissionProblem(
+            target=name,
+            sentence=sentence + "; a deploy creates it" * awaits_deploy,
+            warning=awaits_deploy or not report.problem or has_not_run(report.problem),
+        )
+    ]
 
 
 async def _check_template(

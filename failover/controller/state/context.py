@@ -63,11 +63,12 @@ from failover.model.older_readers import (
 )
 from failover.model.operator_state import OPERATOR_STATE_KEY, OperatorState
 from failover.model.plan import RunKind
-from failover.model.policy import Policy
+from failover.model.policy import Policy, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.service import ApplicationPlace
 from failover.model.snapshot import Snapshot
 from failover.model.suspension_waits import SuspensionWait
+from failover.model.team_steps import JobTemplate
 from failover.model.telemetry import TelemetryEvent
 from failover.model.time import Now
 from failover.model.values import replace
@@ -544,7 +545,10 @@ class Context:
         policy = policy or self.policy
         if not any(application.restored_workloads for application in policy.applications):
             return {}
-        return self.backup_reports.states(policy, self.history.volume_records, self.step_facts().measured_s)
+        states = self.backup_reports.states(policy, self.history.volume_records, self.step_facts().measured_s)
+        # Only the active policy's reports are read. They say nothing about another CronJob that a proposal names.
+        unread = _report_names(policy) - _report_names(self.policy)
+        return {**states, **{ref: replace(states[ref], reports={}) for ref, _ in unread}}
 
     def step_facts(self) -> StepFacts:
         measured_s = step_durations_s(self.journal.drills.drills, self.history.runs)
@@ -650,3 +654,10 @@ class Context:
         self.ports.telemetry.emit(
             TelemetryEvent(name=name, at=self.now().wall, sentence=sentence, fields=pairs)
         )
+
+
+def _report_names(policy: Policy) -> set[tuple[WorkloadRef, JobTemplate]]:
+    workloads = (
+        workload for application in policy.applications for workload in application.restored_workloads
+    )
+    return {(workload.ref, workload.recovery.report) for workload in workloads if workload.recovery}

@@ -24,6 +24,7 @@ from failover.status.of_space import quotas_of, volumes_of
 from failover.status.service_texts import service_of
 from failover.status.table import BLIND_SPOT, NOTICES
 from failover.status.times import seconds_of
+from failover.status.volume_rows import VolumeRow
 
 REPAGE_AFTER_S = 60.0
 """A condition that recurs within this time does not page again. Neither does another monitoring gap of the same kind."""
@@ -159,6 +160,7 @@ class ConditionWatch:
                 for one in (status.get("databases", ()) if acting else ())
                 for figure in _database_metrics(one)
             ),
+            *(_volume_metrics(status.get("restored_volumes", ())) if acting else ()),
             *(_share_metrics(self._context.shares.points) if acting else ()),
             *(_drill_metrics(status["drills"]) if acting and "drills" in status else ()),
         )
@@ -200,6 +202,15 @@ def _drill_metrics(drills: Drills) -> Iterator[tuple[str, str]]:
             yield f"{kind}_measured:{name}/{one['source']}", str(one["seconds"])
             if kind == "rto":
                 yield f"rto_predicted:{name}/{one['source']}", str(one["predicted_s"])
+
+
+def _volume_metrics(volumes: Sequence[VolumeRow]) -> Iterator[tuple[str, str]]:
+    for row in volumes:
+        yield f"backup_rpo:{row['application']}/{row['workload']}", str(row["rpo_s"])
+        for place in row["clusters"]:
+            if place["safe_until"]:
+                name = f"{row['application']}/{place['cluster']}/{row['workload']}"
+                yield f"backup_safe_until:{name}", str(int(seconds_of(place["safe_until"])))
 
 
 def _database_metrics(database: DatabaseRow) -> Iterator[tuple[str, str]]:

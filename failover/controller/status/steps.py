@@ -4,6 +4,7 @@ import shlex
 
 from failover.controller.state.context import Context
 from failover.controller.state.pending_steps import owed_obstacle
+from failover.execution.journal.volume_records import volume_moves
 from failover.execution.runs.next_command import command_line
 from failover.execution.runs.step_gate import steps_awaiting_person
 from failover.execution.runs.step_rows import decision_command, step_row, step_rows
@@ -23,9 +24,10 @@ def status_step_rows(context: Context) -> list[StepRow]:
                 if not (record in move.owed and ledger.heir_of(move, record)):
                     rows[record.step.id] = _ledger_row(context, ledger, move, record)
     # No ledger has a rehearsal, or an earlier move that is still open.
-    for run in context.open_runs():
+    for run in (*_latest_volume_moves(context), *context.open_runs()):
         for step, row in zip(run.plan.team_steps, step_rows(run), strict=True):
-            rows.setdefault(step.id, row)
+            if step.definition.volume_job or not run.state.final:
+                rows.setdefault(step.id, row)
     blocked = {step: why for (_, step), why in context.blocked_reasons().items()} if rows else {}
     for name, row in rows.items():
         if row["state"] == StepStage.RUNNING:
@@ -33,6 +35,13 @@ def status_step_rows(context: Context) -> list[StepRow]:
         if row["job"] and (row["cause"] or row["state"] == StepStage.UNKNOWN):
             row["inspect_command"] = _inspect_command(context, row)
     return list(rows.values())
+
+
+def _latest_volume_moves(context: Context) -> list[Run]:
+    """The run that last backed up or restored each application's volumes. No ledger has those Jobs either."""
+    is_used = any(application.restored_workloads for application in context.policy.applications)
+    runs = context.history.runs if is_used else ()
+    return list({part.application: run for run in runs for part, _ in volume_moves(run)}.values())
 
 
 def _ledger_row(context: Context, ledger: StepLedger, move: MoveRecord, record: StepRecord) -> StepRow:

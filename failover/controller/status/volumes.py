@@ -11,14 +11,20 @@ from failover.model.policy import Workload, WorkloadRef
 from failover.model.text import exact_duration, join_abbreviated
 from failover.model.verdict import SignalState
 from failover.model.volumes import RecoveryPoint, VolumeState
-from failover.status.volume_rows import OLD_DATA, STANDBY, WRITER, LateBackups, VolumePlace, VolumeRow
+from failover.status.volume_rows import (
+    OLD_DATA,
+    STANDBY,
+    WRITER,
+    LateBackups,
+    VolumePlace,
+    VolumeRow,
+    has_not_run,
+)
 
 CONFIRM_S = 60.0
 """Backups must be late for this long before a warning. A report that has failed once may have run again by then."""
 CALM_S = 30.0
 """The warning outlasts its reason by this time, which covers one failed reading of a report."""
-NOT_RUN_YET = ("has no finished Job", "has not ended")
-"""What the problem of a report says if none of its Jobs has ended."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -107,9 +113,7 @@ class VolumeRows:
             spell.why, spell.seen_mono = _by_reason(late), now.mono
             age_s = (now.wall - datetime.fromisoformat(spell.since)).total_seconds()
             got_data_at = data.record.since if data.record else None
-            is_new = age_s < rpo_s and all(
-                any(words in why for words in NOT_RUN_YET) for why in late.values()
-            )
+            is_new = age_s < rpo_s and all(map(has_not_run, late.values()))
             if (
                 is_new
                 or not data.running

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import field
 from datetime import datetime
 
+from failover.execution.journal.volume_records import downtime_s, volume_moves, volume_records
 from failover.execution.runs.early_removals import EarlyRemoval, early_removals
 from failover.execution.runs.fold import AUTOMATION
 from failover.execution.runs.invariants import violations
@@ -29,13 +30,15 @@ from failover.model.journal import (
     StepFailed,
     StepState,
 )
-from failover.model.plan import RunKind
+from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.records import PROXIED, ServerAnswer
 from failover.model.step_names import step_name_by_id
 from failover.model.step_rows import StepRow
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
-from failover.model.text import join_abbreviated
+from failover.model.text import join_abbreviated, short_duration
 from failover.model.values import value_type
+from failover.model.volume_backups import Backup
+from failover.model.volumes import VolumeMove
 
 
 @value_type
@@ -70,6 +73,22 @@ class RecordCounts:
 
     changed: int = 0
     verified: int = 0
+
+
+@value_type
+class RestoredVolumes:
+    """What became of one workload with `volumes: restored`.
+
+    `backup`: the one that it has started with; None if it has not. `downtime_s`: None unless the run has stopped it.
+    `lost_s`: the seconds of lost writes, from the backup's recovery point. It is an upper bound, and 0 after a last backup.
+    """
+
+    workload: str
+    target: str
+    backup: Backup | None
+    downtime_s: float | None
+    lost_s: float | None
+    sentence: str
 
 
 @value_type
@@ -123,6 +142,7 @@ class RunReport:
     """`sentence` without the errors, which are in `missing`."""
     steps: tuple[StepRow, ...] = ()
     """The applications' own steps."""
+    volumes: tuple[RestoredVolumes, ...] = ()
     timeline: tuple[tuple[datetime, str], ...] = field(default=())
     story: tuple[tuple[datetime, str], ...] = ()
     """The short form of `timeline`, without the errors that are in `missing`."""
@@ -177,8 +197,40 @@ def report(run: Run, entries: Sequence[JournalEntry], others: Sequence[JournalEn
         ),
         progress=changes_made(run),
         steps=tuple(step_rows(run)),
+        volumes=tuple(_restored_volumes(run, part, move) for part, move in volume_moves(run)),
         story=_story(run, entries, suspended_at, outcome.state if run.state is RunState.DONE else run.state),
         timeline=_timeline(run, entries, suspended_at),
+    )
+
+
+def _restored_volumes(run: Run, part: ApplicationPlan, move: VolumeMove) -> RestoredVolumes:
+    record = volume_records([run]).get(move.workload)
+    has_moved = record is not None and record.holder == move.target
+    backup = record.restored if record and has_moved else None
+    downtime, lost_s = downtime_s(run, part, move), None
+    if not has_moved:
+        sentence = (
+            f"{move.workload} has not started in {move.target}; its current data is still in {move.source}"
+        )
+    elif backup is None:
+        sentence = f"{move.workload} started in {move.target} without a restore"
+    elif move.backup is None:
+        lost_s, sentence = 0.0, f"{move.workload} started in {move.target} with {backup}; no write was lost"
+    else:
+        # A source that was only cut off may have taken writes until the person stopped it, before the command.
+        until = record.since if record and record.since and downtime else run.opened_at
+        lost_s = _seconds_between(backup.recovery_point, until)
+        sentence = (
+            f"{move.workload} started in {move.target} with {backup}; any writes from then until "
+            f"{until:%H:%M:%S}Z are lost (at most {short_duration(lost_s)})"
+        )
+    return RestoredVolumes(
+        workload=str(move.workload),
+        target=move.target,
+        backup=backup,
+        downtime_s=downtime,
+        lost_s=lost_s,
+        sentence=sentence + (f"; downtime {short_duration(downtime)}" if downtime else ""),
     )
 
 

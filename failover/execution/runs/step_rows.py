@@ -46,7 +46,7 @@ def step_row(run: Run, step: TeamStep, *, needs_person: bool) -> StepRow:
         "application": step.move.application,
         "name": step.name,
         "cluster": step.cluster,
-        "at": step.definition.at.value,
+        "at": "volumes" if step.definition.volume_job else step.definition.at.value,
         "run": run.id,
         "state": state.value,
         "attempt": step.attempt,
