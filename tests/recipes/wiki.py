@@ -13,6 +13,7 @@ from typing import Any
 
 import yaml
 
+from tests.docs.pages import commands_of
 from tests.e2e.databases import images as database_images
 from tests.e2e.databases import operators, topologies
 from tests.e2e.databases.service import Write
@@ -30,12 +31,7 @@ from tests.servers.conda import RESTIC
 BACKUP_INTERVAL_S = 60
 USER = 1000
 CLAIMS = {"Deployment": ("wiki",), "StatefulSet": ("data-wiki-0", "data-wiki-1")}
-COMMANDS = (
-    "kubectl --context east -n wiki create configmap restic --from-file restic.sh --from-literal CLUSTER=east",
-    "kubectl --context east -n wiki create secret generic restic --from-env-file restic.env",
-    "kubectl --context east -n wiki apply -f deployment.yaml",
-)
-"""As in the guide."""
+GUIDE = "docs/guides/volumes.md"
 
 
 def prepare_rig(rig: Rig) -> None:
@@ -90,9 +86,10 @@ class Wiki:
         laptop.write("restic.sh", (RESTIC_RECIPE / "restic.sh").read_text())
         laptop.write(manifest, re.sub(r'"\S+/5 ', '"* ', (RESTIC_RECIPE / manifest).read_text()))
         self.create_repository(self.name)
+        commands = [line for line in commands_of(GUIDE) if line.startswith("kubectl --context east -n wiki ")]
         for region in (self.east, self.west):
             region.kubectl(f"create namespace {self.name}")
-            for line in COMMANDS:
+            for line in commands:
                 here = line.replace("east", region.name).replace("-n wiki", f"-n {self.name}")
                 laptop.type(here.replace("deployment.yaml", manifest))
             self._create_application(region)
@@ -135,7 +132,7 @@ class Wiki:
     def status_in(self, region: Region) -> Any:
         """What `failover status` says about the volumes in this cluster; nothing while it does not answer."""
         done = self.fleet.laptop.attempt("failover status -o json")
-        for row in json.loads(done.stdout).get("volumes", ()) if done.returncode == 0 else ():
+        for row in json.loads(done.stdout)["restored_volumes"] if done.returncode == 0 else ():
             if row["application"] == self.name:
                 return next(entry for entry in row["clusters"] if entry["cluster"] == region.name)
         return {}
