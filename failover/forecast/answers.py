@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from failover.forecast import replicas
 from failover.forecast.clients import ClientsAfter, clients_after, has_clients_in
@@ -18,7 +18,7 @@ from failover.forecast.team_steps import (
     step_waits,
     steps_of,
 )
-from failover.forecast.volumes import may_have_backups, restore_findings
+from failover.forecast.volumes import may_have_backups, restore_findings, restore_options
 from failover.model.ids import ApplicationName, ClusterName, Domain
 from failover.model.plan import ApplicationPlan, Plan
 from failover.model.policy import Application, OnShortage, Policy, WorkloadRef
@@ -144,11 +144,21 @@ def _read_part(
         # A shortage without a missing replica is one of ready replicas, or of replicas where the clients go.
         if refusal.code not in JUDGED_ELSEWHERE or (refusal.code in SHORTAGES and not own.unplaced):
             is_guess = refusal.code in SHORTAGES and not all(map(fleet.fresh, own.application.clusters))
-            is_guess |= refusal.code == NO_BACKUP and may_have_backups(fleet, own.application, run.lost)
+            sentence = refusal.sentence
+            if refusal.code == NO_BACKUP and may_have_backups(fleet, own.application, run.lost):
+                is_guess, sentence = (
+                    True,
+                    sentence.replace("has no backup", "is not known to have a backup", 1),
+                )
             certain = refusal.code not in UNDECIDED_RULES and not is_guess
-            own.obstacles.append(Obstacle(application=name, sentence=refusal.sentence, certain=certain))
+            own.obstacles.append(Obstacle(application=name, sentence=sentence, certain=certain))
     if own.waits and SINGLE_WRITER in run.by_hand.overridden:
         _note_single_writers(fleet, own)
+    if any(refusal.code in (NO_BACKUP, RESTORE_RUNS) for refusal in refusals):
+        options = restore_options(own.application)
+        own.waits = [
+            replace(wait, options=options) if wait.code == SINGLE_WRITER else wait for wait in own.waits
+        ]
     if restores := list(restore_findings(fleet, own.application, own.part)):
         own.obstacles += (finding for finding in restores if isinstance(finding, Obstacle))
         if waits := [finding for finding in restores if isinstance(finding, WaitForPerson)]:

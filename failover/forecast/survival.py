@@ -123,7 +123,10 @@ class Forecaster:
         steps: StepFacts,
     ) -> None:
         whole = Domain(kind=DomainKind.FLEET, name=policy.fleet.name)
-        nothing = PlanRequest(run_kind=RunKind.EVACUATION, domain=whole, sources=(), by_person=True)
+        # A cluster with old data can serve, once a person has it overwritten.
+        nothing = PlanRequest(
+            run_kind=RunKind.EVACUATION, domain=whole, sources=(), by_person=True, discards=True
+        )
         self.fleet = fleet = view_fleet(snapshot, policy, nothing)
         self.targets = target_refusals(fleet)
         self.blind = blind_vantages(

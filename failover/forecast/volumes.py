@@ -35,8 +35,13 @@ def restore_findings(
                 cause=WhyWaiting.RULE,
                 sentence=f"a person has to restore {restored}; later writes would be lost"
                 + f", and so would the old data in {move.target}" * move.discards,
-                options=("--application", application.name, "--accept-loss", *["--discard"] * move.discards),
+                options=restore_options(application, discards=move.discards),
             )
+
+
+def restore_options(application: Application, *, discards: bool = False) -> tuple[str, ...]:
+    """The options with which `failover evacuate` restores the application's reported backups, and no other's."""
+    return ("--application", application.name, "--accept-loss", *["--discard"] * discards)
 
 
 def may_have_backups(fleet: FleetView, application: Application, lost: Collection[ClusterName]) -> bool:

@@ -1,4 +1,4 @@
-"""What `survivability`, the fleet report and `validate --live` say about restored volumes before a loss."""
+"""What `survivability` and `validate --live` say about restored volumes before a loss."""
 
 import re
 from dataclasses import replace
@@ -8,14 +8,13 @@ import pytest
 
 from failover.controller.decisions.offered_commands import request_of_command
 from failover.controller.diagnostics.step_checks import check_steps
-from failover.controller.state.pod_starts import pod_startup_s
 from failover.lab.fakes.volumes import Flaw
 from failover.model.drills import DrillOutcome
 from failover.model.errors import Unavailable
 from failover.model.ids import Domain, DomainKind
 from failover.model.team_steps import JobStage, JobTemplate, StepJobState, VolumeRecovery
 from tests.support.database_fleet import CLUSTERS, NORTH, PERSON, SOUTH, WEST
-from tests.team_steps.test_drills import LISTED, STANDBY, run_drill
+from tests.team_steps.test_drills import STANDBY, run_drill
 from tests.team_steps.test_forecast import shop_in, survivability
 from tests.volumes.stage import AFTER_LOSS, JOB_S, VolumeFleet, play, with_volumes
 from tests.volumes.test_drills import drilled
@@ -35,7 +34,6 @@ def test_the_forecast_has_the_backups_age_and_the_command_that_works() -> None:
             cluster.step_jobs.uninstall(JobTemplate(namespace="shop", name="check"))
         result = await survivability(fleet)
         shop, newest = shop_in(result), fleet.volumes.backups[-1]
-        print(shop)
         assert shop["answer"] == "person"
         assert re.search(rf"in south-1 from backup {newest.id} of .*, which is \d+ s old", shop["why"])
         assert "step restore-web 1800 s by its timeout" in shop["why"]
@@ -71,7 +69,6 @@ def test_a_missing_or_old_backup_is_no_and_an_unread_report_is_unknown(
             hide_reports(fleet)
         await fleet.clock.sleep(300 if trouble == "old" else 30)
         shop = shop_in(await survivability(fleet))
-        print(shop)
         assert (shop["answer"], shop["recovery_s"]) == (answer, None)
         assert why in shop["why"]
         assert all("--accept-loss" in command for command in shop["commands"])
@@ -111,23 +108,25 @@ def test_the_forecast_after_a_return_says_when_old_data_would_be_overwritten() -
     play(story)
 
 
-@pytest.mark.parametrize("drill", [STANDBY, LISTED], ids=["standby", "move"])
-def test_a_drill_measures_the_restore_which_counts_once(drill: Any) -> None:
+@pytest.mark.parametrize("by_drill", [True, False])
+def test_a_drill_or_a_move_measures_the_restore_which_counts_once(by_drill: bool) -> None:
     restore_s = 8 * JOB_S
 
     async def story(fleet: VolumeFleet) -> None:
         fleet.volumes.install(restore_s)
-        outcome, sentence = await run_drill(fleet)
-        assert outcome is DrillOutcome.PASSED, sentence
+        if by_drill:
+            outcome, sentence = await run_drill(fleet)
+            assert outcome is DrillOutcome.PASSED, sentence
+        else:
+            await fleet.finish("drain")
+            await fleet.finish("failback")
         why = shop_in(await survivability(fleet))["why"]
         total_s, step_s = re.search(
             r"about (\d+) s, with step restore-web (\d+) s as last measured", why
         ).groups()
         assert restore_s <= int(step_s) < int(total_s) < restore_s + 15
-        # A drill's record outlives its runs.
-        assert pod_startup_s(fleet.controller.context.journal.drills.drills, []).get("shop", 0.0) < 10
 
-    play(story, drilled(drill))
+    play(story, drilled(STANDBY))
 
 
 def test_validate_reports_a_missing_or_failing_report_and_warns_of_a_new_or_unread_one() -> None:

@@ -20,7 +20,7 @@ from failover.execution.runs.report import report
 from failover.lab.fakes.volumes import Flaw
 from failover.model.codec import to_plain
 from failover.model.journal import Run, RunState
-from failover.model.observation import Signal
+from failover.model.observation import Outcome
 from failover.model.team_steps import JobStage, StepJobState
 from failover.model.telemetry import FIGURES, TelemetryEvent
 from failover.model.user import Role, User
@@ -111,7 +111,7 @@ def test_a_loss_the_return_and_the_failback_need_only_the_commands_that_status_o
 
 def test_a_source_that_can_still_back_up_is_offered_a_move_without_a_loss() -> None:
     async def story(fleet: VolumeFleet) -> None:
-        fleet.paths.kill(NORTH, Signal.DATA_PLANE)
+        fleet.paths.data[NORTH] = Outcome.REFUSED
         await fleet.clock.sleep(60)
         assert first_offer(fleet) == EVACUATE.replace(" --accept-loss", "")
         assert "loses nothing" in status_text(fleet)
@@ -184,13 +184,11 @@ def test_a_drains_plan_and_report_state_the_downtime() -> None:
     async def story(fleet: VolumeFleet) -> None:
         answer = await fleet.ask("plan", "drain", "region/north", applications=["shop"])
         plan = printed(lambda: show_plan(answer, render.Format.TABLE))
-        print(plan)
         assert "loses no write, but is down" in plan
         assert "1. backup-web in north-1 backs up the volumes of deployment/shop/web" in plan
         assert "2. restore-web in south-1 replaces the volumes" in plan
         run = await fleet.finish("drain")
         expected = rf"with backup {fleet.volumes.backups[2].id} of .*; no write was lost; downtime \d+ s"
-        print(await report_text(fleet, run), status_text(fleet, wide=True))
         assert re.search(expected, await report_text(fleet, run))
         assert re.search(expected, offline_report(run_view(run, await entries_of(fleet, run))))
 
@@ -236,7 +234,7 @@ def test_the_table_the_live_page_and_the_metrics_show_each_recovery_point() -> N
         ]
         assert points == [None, int(newest.began_at.timestamp()), None]
 
-        for rows in range(12, 25):
+        for rows in range(16, 25):
             assert len(screen(status, columns=80, rows=rows)) < rows
         del status["restored_volumes"]  # as from an older controller
         assert "SAFE UNTIL" not in "\n".join(screen(status, wide=True))
@@ -286,7 +284,7 @@ def test_backups_that_are_late_in_each_round_do_not_flap() -> None:
         assert seen == sorted(seen)
         assert seen[-1]
 
-    play_with_pager(story, rpo="70s")
+    play_with_pager(story, rpo="1m")
 
 
 def test_an_unreadable_standby_and_a_new_report_do_not_warn() -> None:

@@ -224,6 +224,8 @@ def _restored_volumes(run: Run, part: ApplicationPlan, move: VolumeMove) -> Rest
             f"{move.workload} started in {move.target} with {backup}; any writes from then until "
             f"{until:%H:%M:%S}Z are lost (at most {short_duration(lost_s)})"
         )
+        if run.failed_at is not None:
+            sentence += f"; {move.source} had failed since {run.failed_at:%H:%M:%S}Z"
     return RestoredVolumes(
         workload=str(move.workload),
         target=move.target,
