@@ -86,6 +86,9 @@ def _describe_worst(status: Status, conditions: Sequence[Condition]) -> tuple[st
 def _describe_service(status: Status) -> str:
     """The state of clients while none is known to fail."""
     serving, unverified = _serving_counts(status)
+    if down := [row["name"] for row in status["applications"] if row.get("moves_volumes")]:
+        state = "is down while its volumes move" if len(down) == 1 else "are down while their volumes move"
+        return f"{join_abbreviated(down, 3)} {state}, as planned{unverified}"
     moved = {name for move in status.get("moves", ()) for name in move["applications"]}
     if unsteered := join_abbreviated(
         one["name"] for one in status["applications"] if one["name"] in moved and not one["records"]
@@ -100,6 +103,8 @@ def _describe_moves(found: Sequence[Condition]) -> str:
 
 
 def _describe_healthy(status: Status) -> str:
+    if any(row.get("moves_volumes") for row in status["applications"]):
+        return f"{_describe_service(status)}."
     clusters = [item for item in status["clusters"] if not item.get("witness")]
     if hidden := [item["name"] for item in clusters if not reachable(item)]:
         who = f"{hidden[0]} has" if len(hidden) == 1 else f"{len(hidden)} clusters have"

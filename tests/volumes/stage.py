@@ -10,6 +10,7 @@ from failover.lab.fakes.volumes import InMemoryVolumes
 from failover.lab.virtual import run_virtual
 from failover.model.ids import ClusterName
 from failover.model.journal import Run
+from failover.model.observation import Outcome
 from failover.model.policy import Policy, Writers
 from failover.model.team_steps import StepDefinition
 from failover.policy.recovery_document import RecoveryDocument, compile_recovery
@@ -66,6 +67,7 @@ class VolumeFleet(StepFleet):
         for second in range(10**6):
             alive = [name for name in CLUSTERS if not self.clusters[name].step_jobs.is_dead()]
             writers = [name for name in self.running() if name in alive]
+            self._fail_probes(set(CLUSTERS).difference(self.running()))
             for name in set(writers).intersection(self.published()):
                 self.writes.append(Write(len(self.writes) + 1, name, self.clock.now().wall))
                 self.volumes.records[name].add(len(self.writes))
@@ -74,6 +76,11 @@ class VolumeFleet(StepFleet):
             for name in alive if self.schedules_run and second % REPORT_EVERY_S == 0 else ():
                 self.volumes.report(name)
             await self.clock.sleep(1)
+
+    def _fail_probes(self, without_pod: set[ClusterName]) -> None:
+        if self.policy.applications[0].data_probe is not None:
+            self.paths.applications.clear()
+            self.paths.applications.update({("shop", name): Outcome.SERVER_ERROR for name in without_pod})
 
     def lacking_in(self, cluster: ClusterName) -> list[Write]:
         return [write for write in self.writes if write.number not in self.volumes.records[cluster]]

@@ -5,7 +5,6 @@ import pytest
 from failover.lab.fakes.volumes import Flaw
 from failover.model.errors import Refused
 from failover.model.journal import RunState
-from failover.model.policy import DataProbe
 from tests.support.database_fleet import CLUSTERS, NORTH, SOUTH
 from tests.team_steps.stage import PROMOTE
 from tests.volumes.stage import AFTER_LOSS, BACKUP_EVERY_S, VolumeFleet, play, with_volumes
@@ -334,14 +333,3 @@ def test_a_new_leader_finishes_a_failback_that_has_stopped_the_old_pod(after_s: 
         assert fleet.lacking_in(NORTH) == lost
 
     play(story)
-
-
-def test_automation_leaves_a_workload_alone_while_a_long_drain_has_stopped_it() -> None:
-    async def story(fleet: VolumeFleet) -> None:
-        fleet.volumes.install(seconds=400)
-        run = await fleet.finish("drain")
-        assert (run.state, len(fleet.runs())) == (RunState.DONE, 1)
-        assert serves(fleet) == [SOUTH]
-        assert fleet.lacking_in(SOUTH) == []
-
-    play(story, with_volumes(data_probe=DataProbe(path="/healthz")))

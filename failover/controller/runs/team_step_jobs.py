@@ -46,7 +46,7 @@ GRACE_S = 60.0
 """How long after its timeout a Job may take to be reported as failed. Its pod gets 30 s to stop by default."""
 SOURCE_SILENCE_S, SOURCE_START_S = 5.0, 30.0
 """In a failover, a source counts as lost if it cannot be read, or starts no pod for a step, for this long."""
-VOLUME_SILENCE_S, VOLUME_START_S = 30.0, 180.0
+VOLUME_SILENCE_S, VOLUME_START_S = 90.0, 180.0
 """A workload is down while its volume Jobs run. They fail if their cluster is silent, or their pod cannot start, for this long."""
 
 

@@ -29,9 +29,14 @@ def status_step_rows(context: Context) -> list[StepRow]:
             if step.definition.volume_job or not run.state.final:
                 rows.setdefault(step.id, row)
     blocked = {step: why for (_, step), why in context.blocked_reasons().items()} if rows else {}
+    volume_jobs = {
+        step.id for run in context.open_runs() for step in run.plan.team_steps if step.definition.volume_job
+    }
     for name, row in rows.items():
         if row["state"] == StepStage.RUNNING:
-            row["cause"] = blocked.get(name) or context.step_causes.get(name, "")
+            # A volume Job that cannot be read for long fails by itself, so a slow answer is no cause.
+            silence = "" if name in volume_jobs else blocked.get(name)
+            row["cause"] = silence or context.step_causes.get(name, "")
         if row["job"] and (row["cause"] or row["state"] == StepStage.UNKNOWN):
             row["inspect_command"] = _inspect_command(context, row)
     return list(rows.values())

@@ -1,0 +1,56 @@
+"""A drain or failback stops the workload on purpose. That is said, and pages nobody unless it goes wrong."""
+
+from dataclasses import replace
+
+import pytest
+
+from failover.cli import clock
+from failover.lab.fakes.volumes import Flaw
+from failover.model.policy import DataProbe
+from tests.paging.stories import PAGER
+from tests.support.database_fleet import NORTH, SOUTH
+from tests.team_steps.test_screens import open_pages, status_text
+from tests.volumes.stage import VolumeFleet, play, with_volumes
+
+POLICY = replace(with_volumes(data_probe=DataProbe(path="/healthz")), notifiers=(PAGER,))
+
+
+@pytest.fixture(autouse=True)
+def _own_clock(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(clock, "_ahead_s", 0.0)
+
+
+@pytest.mark.parametrize("restore_fails", [False, True])
+def test_the_downtime_is_shown_and_neither_pages_nor_stirs_automation(restore_fails: bool) -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        fleet.volumes.install(seconds=120)
+        await fleet.begin("drain")
+        if restore_fails:
+            fleet.volumes.flaws[SOUTH] = Flaw.RESTORES_NOTHING
+        await fleet.clock.sleep(200)
+        shown = " ".join(status_text(fleet).split())
+        assert "shop is down while its volumes move" in shown.lower()
+        assert "clients are served" not in shown.lower()
+        assert "OUTAGE" not in shown
+        await fleet.until_idle()
+        await fleet.clock.sleep(60)
+        assert fleet.running() == fleet.published() == [NORTH if restore_fails else SOUTH]
+        assert len(fleet.runs()) == 1
+        assert [page.message.code for page in fleet.receivers.received if page.notified] == [
+            "run-partial"
+        ] * restore_fails
+        assert "is down" not in status_text(fleet)
+
+    play(story, POLICY)
+
+
+def test_the_loss_of_the_source_during_the_downtime_pages() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        fleet.volumes.install(seconds=300)
+        await fleet.begin("drain")
+        await fleet.clock.sleep(60)
+        fleet.kill(NORTH)
+        await fleet.until(lambda: "--accept-loss" in status_text(fleet), seconds=200, step=10)
+        assert open_pages(fleet)
+
+    play(story, POLICY)
