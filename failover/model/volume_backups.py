@@ -43,6 +43,10 @@ class BackupReport:
     problem: str = ""
     unread: str = ""
     restoring: tuple[str, ...] = ()
+    is_missing: bool = False
+    """The problem is that its CronJob does not exist."""
+    is_new: bool = False
+    """The problem is only that none of its Jobs has ended yet."""
     restored_claims: tuple[str, ...] = ()
     """The claims that its restore Job mounts. Empty if that has another tool write to them."""
 

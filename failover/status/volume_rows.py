@@ -48,11 +48,6 @@ class VolumeRow(TypedDict):
     late: LateBackups | None
 
 
-def has_not_run(problem: str) -> bool:
-    """Whether a report's problem is only that none of its Jobs has ended yet."""
-    return "has no finished Job" in problem or "has not ended" in problem
-
-
 def point_text(safe_until: str, at: str) -> str:
     """Such as `12:00:03 UTC (4 min ago)`. Includes the date if it differs from the date of `at`."""
     day = "" if safe_until[:10] == at[:10] else f"{safe_until[:10]} "

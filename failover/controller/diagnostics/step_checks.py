@@ -11,7 +11,6 @@ from failover.model.policy import Application, Policy
 from failover.model.ports import Cluster
 from failover.model.team_steps import JobTemplate, VolumeJob, VolumeRecovery
 from failover.model.volume_backups import BackupReport
-from failover.status.volume_rows import has_not_run
 
 
 async def check_steps(
@@ -42,8 +41,7 @@ async def _check_report(
     if report.backups:
         return []
     deployed = (wanted.ref for own in manifests if name in own.clusters for wanted in own.objects)
-    is_missing = report.problem == f"CronJob {recovery.report} does not exist"
-    awaits_deploy = is_missing and cron_job_of(recovery.report) in deployed
+    awaits_deploy = report.is_missing and cron_job_of(recovery.report) in deployed
     why = report.problem or report.unread or f"CronJob {recovery.report} lists no backup"
     verdict = "it is unknown which backup" if report.unread else "no backup"
     sentence = f"application {application.name}: {verdict} could be restored in {name}: {why}"
@@ -51,7 +49,7 @@ async def _check_report(
         PermissionProblem(
             target=name,
             sentence=sentence + "; a deploy creates it" * awaits_deploy,
-            warning=awaits_deploy or not report.problem or has_not_run(report.problem),
+            warning=awaits_deploy or not report.problem or report.is_new,
         )
     ]
 

@@ -18,7 +18,6 @@ from failover.status.volume_rows import (
     LateBackups,
     VolumePlace,
     VolumeRow,
-    has_not_run,
 )
 
 CONFIRM_S = 60.0
@@ -113,7 +112,7 @@ class VolumeRows:
             spell.why, spell.seen_mono = _by_reason(late), now.mono
             age_s = (now.wall - datetime.fromisoformat(spell.since)).total_seconds()
             got_data_at = data.record.since if data.record else None
-            is_new = age_s < rpo_s and all(map(has_not_run, late.values()))
+            is_new = age_s < rpo_s and all(data.report_of(name).is_new for name in late)
             if (
                 is_new
                 or not data.running

@@ -119,13 +119,13 @@ class StepJobs:
     async def _newest_report(self, report: JobTemplate, jobs: Sequence[RawObject]) -> BackupReport:
         cron_job = await self._find(_template_path(report))
         if cron_job is None:
-            return BackupReport(problem=missing_template(report))
+            return BackupReport(problem=missing_template(report), is_missing=True)
         with self._parsing(f"the Jobs of CronJob {report}"):
             if cron_job["spec"].get("suspend"):
                 return BackupReport(problem=f"CronJob {report} is suspended")
             job = backup_jobs.newest_job_of(cron_job, jobs)
             if job is None:
-                return BackupReport(problem=f"CronJob {report} has no finished Job")
+                return BackupReport(problem=f"CronJob {report} has no finished Job", is_new=True)
             selector = quote(f"job-name={job['metadata']['name']}")
             listed = await self._transport.get(
                 f"/api/v1/namespaces/{report.namespace}/pods?labelSelector={selector}"
@@ -258,7 +258,8 @@ def report_from(cron_job: JobTemplate, job: StepJobState) -> BackupReport:
         return BackupReport(
             problem=": ".join(
                 filter(None, (f"the newest Job of CronJob {cron_job} {state}", job.cause, job.message))
-            )
+            ),
+            is_new=job.stage is not JobStage.FAILED,
         )
     try:
         return BackupReport(backups=backups_in(job.output))

@@ -123,7 +123,7 @@ class InMemoryStepJobs:
         report = (
             report_from(recovery.report, newest)
             if newest
-            else BackupReport(problem=missing_template(recovery.report))
+            else BackupReport(problem=missing_template(recovery.report), is_missing=True)
         )
         return replace(report, restoring=restoring)
 
