@@ -12,6 +12,7 @@ from .databases.schedule import database_faults
 from .faults import FAULTS
 from .faults.registry import drawn_faults, faults_of
 from .faults.team_steps import step_faults
+from .faults.volumes import volume_faults
 from .fleet import DEPLOYS_EVERY, PLAIN_SEEDS, shape_of
 
 FAULT_PHASE_S = 170.0
@@ -58,8 +59,8 @@ def schedule_of(
     occurs in some seed. `phase`: long simulations have several, each with its own faults.
     """
     dice = random.Random(f"schedule/{seed}" + (f"/{phase}" if phase else ""))  # noqa: S311 - reproducible, not secret
-    if (shape := shape_of(seed)).database or shape.steps:
-        own_faults = step_faults if shape.steps else database_faults
+    if (shape := shape_of(seed)).database or shape.steps or shape.volumes:
+        own_faults = step_faults if shape.steps else volume_faults if shape.volumes else database_faults
         drawn = (
             ScheduledFault(
                 number=number, fault=name, at=at, seconds=seconds, lasts=lasts, dice=f"{seed}/{phase}"
@@ -95,7 +96,8 @@ def schedule_of(
 def thinned(seed: int, count: int) -> tuple[ScheduledFault, ...]:
     """The seed's loss, and `count` - 1 of its other faults, each of another kind. Fewer if the seed has too few kinds."""
     schedule = schedule_of(seed)
-    loss_number = 0 if shape_of(seed).database or shape_of(seed).steps else FAULTS_MAX
+    shape = shape_of(seed)
+    loss_number = 0 if shape.database or shape.steps or shape.volumes else FAULTS_MAX
     dice = random.Random(f"thin/{seed}")  # noqa: S311 - reproducible, not secret
     shuffled = dice.sample(schedule, len(schedule))
     by_kind = {planned.fault: planned for planned in shuffled if planned.number != loss_number}

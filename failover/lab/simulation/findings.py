@@ -28,12 +28,12 @@ class Harm(StrEnum):
 
 _DATA_RISK_ORACLES = (
     "I10 OneWriter", "I14", "I27", "I31", "I34", "I36", "I37 DebtsWhileWanted", "I41", "I47", "I48", "I49", "I50", "I52", "I53",
-    "I57", "I58", "I65", "I66", "I68",
+    "I57", "I58", "I65", "I66", "I68", "I69", "I70",
 )  # fmt: skip
 _CLIENT_HARM_ORACLES = (
     "I4 NeverEvacuateWhatServes", "I9 CapacityFloor", "I10", "I11 NewAddressesServe", "I13", "I17", "I21 UnfinishedIsNotFinished",
     "I26 HomeIsRestored", "I39", "I40", "I42", "I44 DatabaseIsWhole", "I45", "I51", "I54", "I55",
-    "I59", "I60", "I61", "I67", "liveness",
+    "I59", "I60", "I61", "I67", "I11 NotLeftStopped", "liveness",
 )  # fmt: skip
 HARM_OF_ORACLES = dict.fromkeys(_CLIENT_HARM_ORACLES, Harm.CLIENTS) | dict.fromkeys(
     _DATA_RISK_ORACLES, Harm.DATA

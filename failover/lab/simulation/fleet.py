@@ -82,6 +82,7 @@ class Shape:
     * `database`: the applications use a database.
     * `drilled`: the policy has a drill, which people start and stop.
     * `steps`: `shop` has steps of its own.
+    * `volumes`: `shop` is a single writer with `volumes: restored`.
     * `behaviour`: how the applications behave under load. The name does not show it.
     """
 
@@ -100,6 +101,7 @@ class Shape:
     database: bool = False
     drilled: bool = False
     steps: bool = False
+    volumes: bool = False
     behaviour: Behaviour = PLAIN_BEHAVIOUR
 
     def with_limits(self, *, share: float, short: bool) -> "Shape":
@@ -209,6 +211,12 @@ WITH_STEPS = tuple(
     replace(size, name=f"{size.name}-steps", steps=True) for size in (SMALL, INSTALLED, FEW_VANTAGES)
 )
 SHAPES |= {shape.name: shape for quiet in WITH_STEPS for shape in (quiet, quiet.with_notifiers())}
+VOLUME_SEEDS = range(6_000_001, 7_000_000)
+"""In these seeds `shop` has a volume that is backed up and restored, with faults and oracles of its own."""
+WITH_VOLUMES = tuple(
+    replace(size, name=f"{size.name}-volumes", volumes=True) for size in (SMALL, INSTALLED, FEW_VANTAGES)
+)
+SHAPES |= {shape.name: shape for quiet in WITH_VOLUMES for shape in (quiet, quiet.with_notifiers())}
 PAGER, CHAT = "pager", "chat"
 NOTIFIERS = (
     Notifier(name=CHAT, type=NotifierType.SLACK, severities=()),
@@ -257,6 +265,9 @@ TIMING = Timing(
 
 def shape_of(seed: int) -> Shape:
     """Choose the fleet of a seed."""
+    if seed in VOLUME_SEEDS:
+        shape = _maybe_add_notifiers(seed, WITH_VOLUMES[seed % len(WITH_VOLUMES)])
+        return replace(shape, behaviour=draw_behaviour(seed))
     if seed in STEP_SEEDS:
         # An adaptive application cannot have a promotion, so few are adaptive.
         behaviour = replace(draw_behaviour(seed), adaptive=() if seed % 4 else ("shop",))

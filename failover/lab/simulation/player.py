@@ -36,6 +36,7 @@ from .fault_schedule import (
 )
 from .faults import FAULTS, Fault
 from .faults.registry import NoEffect
+from .faults.volumes import SECOND_LOSS_S
 from .findings import worst_first
 from .fleet import Shape, shape_of
 from .judge.balance import Balances, balances_of
@@ -45,7 +46,7 @@ from .judge.record import Second
 from .judge.rules import judge, timeline
 from .judge.witness import Witness
 from .liveness import check_liveness
-from .oracles import DATABASE_ORACLES, ORACLES, Violation
+from .oracles import DATABASE_ORACLES, ORACLES, VOLUME_ORACLES, Violation
 from .oracles.base import Oracle, OracleDispatcher, Runs
 from .oracles.pages import wait_for_receivers
 from .simulated_operators import (
@@ -59,6 +60,7 @@ from .simulated_operators import (
 )
 from .timely_conditions import evaluate_in_time
 from .vantages import STEP_S
+from .volume_users import keep_moving_volumes, keep_writing
 from .waiting import (
     QUIET_PHASE_S,
     wait_for_open_runs,
@@ -142,6 +144,7 @@ def play(
     planned = tuple(schedule) if schedule is not None else schedule_of(seed, fault_phase_s=fault_phase_s)
     shape = shape or shape_of(seed)
     result = Result(seed=seed, shape=shape.name, behaviour=shape.behaviour, schedule=planned)
+    fault_phase_s += SECOND_LOSS_S if shape.volumes else 0.0
     collecting = gc.isenabled()
     gc.disable()
     try:
@@ -170,11 +173,13 @@ async def _play_world(
     """Build the simulated fleet, play its phases, run the final checks, and fill in `result`."""
     world = SimulatedWorld(result.seed, shape)
     runs = Runs()
-    oracles = [kind(world, runs) for kind in (DATABASE_ORACLES if shape.database else ORACLES)]
+    kinds = DATABASE_ORACLES if shape.database else VOLUME_ORACLES if shape.volumes else ORACLES
+    oracles = [kind(world, runs) for kind in kinds]
     counts = CoverageCounts(result)
     world.observation_watchers = [runs.observations.add]
     world.watchers = [runs.see, counts.see, OracleDispatcher(oracles).see, CommandFollower(world).see]
-    witness = Witness(world, runs, ReferenceMeter(world))
+    # The reference operator would start replicas without their data.
+    witness = Witness(world, runs, None if shape.volumes else ReferenceMeter(world))
     world.watchers.append(witness.see)
     lasting: list[tuple[ScheduledFault, Undo]] = []
     phases = _play_phases(world, witness, result, fault_phase_s, least_s, only, lasting)
@@ -292,6 +297,8 @@ async def _play_phases(
         )
     if world.steps is not None:
         world.background_tasks.append(asyncio.ensure_future(keep_answering_steps(world, result.seed)))
+    for user in (keep_writing, keep_moving_volumes) if world.volumes is not None else ():
+        world.background_tasks.append(asyncio.ensure_future(user(world, result.seed)))
     world.backups[:] = [world.disk.copy()]
     lasting[:] = await _play_phase(world, result, result.schedule, since=since, fault_phase_s=fault_phase_s)
     phase = 0

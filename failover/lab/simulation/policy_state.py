@@ -12,6 +12,7 @@ from .databases.policy import with_database
 from .fleet import Shape, add_timetable, build_policy, with_drill
 from .steered_name import draw_steered_name
 from .team_steps import with_steps
+from .volumes import with_volumes
 
 
 class PolicyState:
@@ -22,6 +23,7 @@ class PolicyState:
         self.policy: Policy = with_database(policy, seed) if shape.database else policy
         self.policy = with_drill(self.policy, seed) if shape.drilled else self.policy
         self.policy = with_steps(self.policy, seed) if shape.steps else self.policy
+        self.policy = with_volumes(self.policy, seed) if shape.volumes else self.policy
         self.steered = draw_steered_name(seed, shape, self.policy) if shape.steered else None
         """The DNS name whose routing records another tool owns; None if the fleet has none."""
         if self.steered is not None:

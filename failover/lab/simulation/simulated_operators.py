@@ -49,7 +49,7 @@ async def fail_back_regions(world: SimulatedWorld, seconds: float, *, keep_tryin
     """
     ends = world.mono + seconds
     while world.mono < ends:
-        regions = _regions_to_fail_back(world)
+        regions = regions_to_fail_back(world)
         if not regions and not keep_trying:
             return
         for region in regions:
@@ -94,7 +94,7 @@ async def rebalance_after_manual_scaling(world: SimulatedWorld, dice: Random) ->
         dice.random() >= UNEVEN_SHARE
         or crowded
         or len(whole) < len(world.clusters)
-        or _regions_to_fail_back(world)
+        or regions_to_fail_back(world)
     ):
         return
     giver, taker = dice.sample(sorted(whole), 2)
@@ -189,7 +189,7 @@ def _approving_command(context: Context, run: Run) -> str:
     return "resume-run" if halted_by_doubt and not context.doubt else ""
 
 
-def _regions_to_fail_back(world: SimulatedWorld) -> list[str]:
+def regions_to_fail_back(world: SimulatedWorld) -> list[str]:
     context = _context(world)
     if context is None:
         return []

@@ -53,6 +53,7 @@ from .simulated_receivers import failing_receivers
 from .simulated_targets import SimCluster, SimZone
 from .team_steps import SimSteps
 from .vantages import VantageState
+from .volumes import FIRST_HOLDER, SimVolumes
 
 LATENCY_S = 0.02
 """Seconds that a probe takes on a path without faults."""
@@ -121,7 +122,11 @@ class TrueState(PolicyState):
         """The manifests of `shop`; None in a fleet without deploys."""
         self.database = database_of(self.policy, self.clock, self.dead, self.clusters)
         self.steps = SimSteps(self.policy, self.clock, self.dead, self.clusters) if shape.steps else None
-        self.parts = PARTS if shape.parts else (WEB,) if self.database and self.database.beside else ()
+        self.volumes = (
+            SimVolumes(self.policy, seed, self.clock, self.dead, self.clusters) if shape.volumes else None
+        )
+        is_in_one_region = shape.volumes or (self.database and self.database.beside)
+        self.parts = PARTS if shape.parts else (WEB,) if is_in_one_region else ()
         """The workloads that a cluster needs to serve `shop`. Empty if `shop` is one workload in every cluster."""
         self._heartbeat_number, self.trait = 0, shape.trait
         self._create_workloads_and_records(shape, seed)
@@ -129,7 +134,7 @@ class TrueState(PolicyState):
     def _create_workloads_and_records(self, shape: Shape, seed: int) -> None:
         for name, cluster in self.clusters.items():
             for ref in (API,) if shape.deploys else (WEB, API):
-                workload = cluster.add(ref, REPLICAS if self._initially_runs_in(name, ref) else 0)
+                workload = cluster.add(ref, self.initial_replicas(name, ref))
                 workload.requests = LARGE if shape.short else workload.requests
             cluster.workloads[API].autoscaler = AUTOSCALER if shape.trait == AUTOSCALED else None
             cluster.ready_s = (
@@ -177,11 +182,13 @@ class TrueState(PolicyState):
             return False
         if self.database is not None:
             return self.database.begins_in(cluster, ref)
+        if self.volumes is not None:
+            return ref != WEB or cluster == FIRST_HOLDER
         return cluster != STANDBY or ref not in self.parts
 
     def initial_replicas(self, cluster: str, ref: WorkloadRef) -> int:
         """The replicas of a workload in a cluster before anything breaks."""
-        if ref == BOOKS:
+        if ref == BOOKS or (ref == WEB and self.volumes is not None):
             return int(cluster == WRITER_CLUSTERS[0])
         return (REPLICAS if ref in (WEB, API) else 1) * self._initially_runs_in(cluster, ref)
 
@@ -190,8 +197,8 @@ class TrueState(PolicyState):
 
     def demand(self, ref: WorkloadRef) -> int:
         """The replicas of a main workload that clients need: those it began with, except where a person deleted it."""
-        return REPLICAS * sum(
-            self._initially_runs_in(name, ref) and (name, ref) not in self.deleted for name in self.clusters
+        return sum(
+            self.initial_replicas(name, ref) for name in self.clusters if (name, ref) not in self.deleted
         )
 
     def standbys(self, application: str) -> set[ClusterName]:

@@ -35,6 +35,7 @@ from .simulated_ports import SimClusterPort, SimProber, SimStorePort, SimZonePor
 from .simulated_receivers import SimSender
 from .true_state import TrueState
 from .vantages import STEP_S, Probing, VantageState
+from .volumes import TypedCommand
 
 PERSON = "ada@desk"
 ANSWER_TIMEOUT_S = 60.0
@@ -344,6 +345,9 @@ class SimulatedWorld(TrueState):
         asked = {"actor": PERSON, "verb": verb, **request}
         refusals: tuple[Refusal, ...] = ()
         sent_at, folder = self.mono, copy(self.folder)
+        typed = TypedCommand(request, sent_at)
+        if self.volumes is not None:
+            self.volumes.typed.append(typed)
         try:
             answer = await controller.command(asked)
         except Refused as error:
@@ -351,6 +355,7 @@ class SimulatedWorld(TrueState):
             answer = {"error": str(error), "refused": [one.code for one in refusals]}
         except FailoverError as error:
             answer = {"error": f"{type(error).__name__}: {error}"}
+        typed.answered_at = self.mono
         self.log(f"person {verb} {request} -> {str(answer)[:100]}")
         self.note(
             trace.CommandAnswered(

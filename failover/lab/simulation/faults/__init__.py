@@ -19,6 +19,7 @@ from . import (
     routing_records,
     team_steps,
     vantages,
+    volumes,
     workloads,
 )
 from .registry import FAULTS, Fault, fault
@@ -41,5 +42,6 @@ __all__ = [
     "routing_records",
     "team_steps",
     "vantages",
+    "volumes",
     "workloads",
 ]

@@ -83,7 +83,10 @@ def region_silent(world: SimulatedWorld) -> Undo:
 @fault("region-isolated", "domain", longest_s=90)
 def region_isolated(world: SimulatedWorld) -> Undo:
     """Nothing outside reaches the region's endpoints and API servers. Its machines run, and its heartbeats arrive."""
-    region = world.random.choice(world.regions)
+    return isolate_region(world, world.random.choice(world.regions))
+
+
+def isolate_region(world: SimulatedWorld, region: str) -> Undo:
     undos = []
     for name in clusters_in(world, region):
         undos += [break_path(world, (plane, name), Outcome.TIMEOUT) for plane in ("data", "control")]

@@ -10,7 +10,7 @@ from failover.lab.simulation.findings import Violation
 from .adaptive import ADAPTIVE, DatabasesWaitAsBefore
 from .base import Oracle
 from .baseline import BASELINE_ORACLES
-from .blast_radius import RADIUS
+from .blast_radius import RADIUS, OneWriter
 from .cron_jobs import DueOnce
 from .databases import DATABASES
 from .desired_state import DESIRED_STATE_ORACLES
@@ -33,6 +33,7 @@ from .team_steps import TEAM_STEPS
 from .timetable import TimetableIsKept
 from .together import TOGETHER
 from .true_pages import TRUE_PAGES, PagesAreTrue
+from .volumes import VOLUMES
 
 ORACLES: tuple[type[Oracle], ...] = (
     *EVIDENCE,
@@ -76,5 +77,19 @@ DATABASE_ORACLES: tuple[type[Oracle], ...] = (
     DrillsEndAtHome,
 )
 """The oracles for simulations with a database. The other oracles assume that every cluster may have replicas and traffic."""
+VOLUME_ORACLES: tuple[type[Oracle], ...] = (
+    *VOLUMES,
+    *EVIDENCE,
+    *FREEZE_AND_WARM_UP,
+    *DNS,
+    *ADAPTIVE,
+    NoClientsToFailingClusters,
+    *EXECUTION,
+    OneWriter,
+    PagesArrive,
+    PagesAreTrue,
+    OffersWork,
+)
+"""The oracles for simulations with volumes, in which `shop` runs in one cluster."""
 
-__all__ = ["DATABASE_ORACLES", "ORACLES", "Oracle", "Violation"]
+__all__ = ["DATABASE_ORACLES", "ORACLES", "VOLUME_ORACLES", "Oracle", "Violation"]
