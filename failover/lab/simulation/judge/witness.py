@@ -16,7 +16,7 @@ from failover.lab.simulation.autoscalers import MANAGER
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.fleet import API, BATCH, BOOKS, MAIN_WORKLOADS, WEB, WEIGHTED, ZONE
 from failover.lab.simulation.lost_requests import Resolvers
-from failover.lab.simulation.oracles.base import Runs
+from failover.lab.simulation.oracles.base import Runs, TrackedRun
 from failover.lab.simulation.settling import follow_status
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.databases import Promote
@@ -59,6 +59,14 @@ def _adds_replicas(event: trace.Applied) -> bool:
     others.
     """
     return isinstance(event.seen, int) and isinstance(event.after, int) and event.after > event.seen
+
+
+def _person_accepts(run: TrackedRun, event: trace.Applied) -> bool:
+    """Whether a person has overridden the floor, or has ordered a move of volumes, which begins with this stop."""
+    stops = {(str(move.workload), move.source) for part in run.plan.applications for move in part.volumes}
+    return "capacity-floor" in run.plan.overrides or (
+        not run.automatic and (event.workload, event.target) in stops
+    )
 
 
 def _runs_pods(item: object) -> bool:
@@ -267,7 +275,7 @@ class Witness:
                     else "an unknown run",
                     before=before,
                     after=after,
-                    accepted=sheds or (run is not None and "capacity-floor" in run.plan.overrides),
+                    accepted=sheds or (run is not None and _person_accepts(run, event)),
                 )
             )
 

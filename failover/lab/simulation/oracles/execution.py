@@ -26,6 +26,7 @@ from failover.model.journal import (
     StepFailed,
 )
 from failover.model.plan import RunKind, releases_stuck
+from failover.model.policy import Writers
 from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import ChangeRecordsStep, ScaleField, ScaleStep, Step
 
@@ -373,8 +374,16 @@ class ReturnDeletesNothing(Oracle):
             return
         run = self.runs.of_intent(event.intent)
         if run is not None and run.plan.run_kind in (RunKind.EVACUATION, RunKind.STEERING):
+            # A person who moves a single writer asks for its stop in a source that answers.
+            workloads = (
+                workload for entry in self.world.full_policy.applications for workload in entry.workloads
+            )
+            writers = {str(workload.ref) for workload in workloads if workload.writers is Writers.SINGLE}
+            is_asked = (
+                not run.automatic and "single-writer" in run.plan.overrides and event.workload in writers
+            )
             self.must(
-                event.target not in run.plan.sources,
+                event.target not in run.plan.sources or is_asked,
                 event.at,
                 f"run {run.id} scales {event.workload} in cluster {event.target}, but must not "
                 "change workloads in a cluster that it moves traffic away from",
