@@ -16,6 +16,7 @@ HOURS ?=
 DATABASE_SEEDS ?= 9000001..9000030
 DRILL_SEEDS ?= 8000001..8000030
 STEP_SEEDS ?= 7000001..7000030
+VOLUME_SEEDS ?= 6000001..6000030
 UNFIXED := --unfixed tests/simulation/corpus/unfixed.txt $(if $(HOURS),,--strict)
 FRESH ?= 2000
 CASES ?= 2000
@@ -111,6 +112,7 @@ simulate: $(STAMP) ## the controller in simulated worlds under faults, 1,000 see
 	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DATABASE_SEEDS) $(UNFIXED) --marks)
 	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(DRILL_SEEDS) $(UNFIXED))
 	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(STEP_SEEDS) $(UNFIXED) --marks)
+	$(if $(HOURS),,$(BIN)/failover simulate --seeds $(VOLUME_SEEDS) $(UNFIXED) --marks)
 
 simulate-fresh: $(STAMP) # seeds that nobody has played: the first follows from the commit's hash (FRESH=N of them: 15 % with a database, 5 % with drills; then a tenth as many with two faults)
 	hash=$$((0x$$(git rev-parse HEAD | cut -c1-7))); failed=0; \

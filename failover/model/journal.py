@@ -464,10 +464,22 @@ class Run:
 
     @property
     def committed(self) -> bool:
-        """Whether the run has, or may have, changed DNS or a primary. Such a run continues to its end even if its source
-        recovers.
+        """Whether the run has, or may have, changed DNS or a primary, or moved a single writer. Such a run continues to its
+        end even if its source recovers.
         """
-        return self.dns_written or self.role_written or self.promoted
+        return self.dns_written or self.role_written or self.promoted or self._has_moved_a_writer()
+
+    def _has_moved_a_writer(self) -> bool:
+        """Whether an evacuation may have stopped a single writer in its source, or started it on restored volumes."""
+        plan = self.plan
+        if not plan.overrides or not plan.answers_loss:  # it moves none without an override
+            return False
+        targets = {(move.workload, move.target) for part in plan.applications for move in part.volumes}
+        return any(
+            step.cluster in plan.sources if step.after < step.before else (step.workload, step.cluster) in targets
+            for step in plan.scales
+            if step.phase is Phase.CAPACITY and self.steps[step.id].may_have_applied
+        )
 
     @property
     def applications(self) -> tuple[ApplicationName, ...]:

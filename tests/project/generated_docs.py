@@ -11,7 +11,7 @@ from pathlib import Path
 from failover.execution.guards.rules import RULES, RuleStrictness
 from failover.lab.simulation.faults import FAULTS
 from failover.lab.simulation.judge.rules import RULES as JUDGES_RULES
-from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
+from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES, VOLUME_ORACLES
 from failover.lab.simulation.scenario_file import known_scripts
 from failover.model.records import CAPABILITIES, ZoneCapabilities
 from tests.project.command_tables import command_tables, shared_options
@@ -63,7 +63,7 @@ def simulation_table() -> str:
     rows = {
         "kinds of faults": len(FAULTS),
         "rules of the judge": len(JUDGES_RULES),
-        "oracles": len({*ORACLES, *DATABASE_ORACLES}),
+        "oracles": len({*ORACLES, *DATABASE_ORACLES, *VOLUME_ORACLES}),
         "mutants, each caught by the invariants that it names": len(MUTANTS) + len(ADAPTIVE_MUTANTS),
         "replayed post-mortems": len(known_scripts()),
     }

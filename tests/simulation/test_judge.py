@@ -31,7 +31,7 @@ from failover.lab.simulation.judge.record import (
     failures_of,
 )
 from failover.lab.simulation.judge.rules import judge
-from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
+from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES, VOLUME_ORACLES
 from failover.lab.simulation.player import Result
 from failover.lab.simulation.unfixed import UnfixedError, read_unfixed
 
@@ -221,7 +221,7 @@ def test_no_page_stays_open_and_no_client_fails_in_the_end() -> None:
 
 
 def test_the_table_of_classes_names_only_oracles_that_exist() -> None:
-    oracles = (*ORACLES, *DATABASE_ORACLES)
+    oracles = (*ORACLES, *DATABASE_ORACLES, *VOLUME_ORACLES)
     assert set(HARM_OF_ORACLES) <= {
         "liveness",
         *(one.label() for one in oracles),

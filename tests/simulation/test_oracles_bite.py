@@ -8,7 +8,7 @@ import pytest
 
 from failover.lab.simulation.fault_schedule import ScheduledFault
 from failover.lab.simulation.judge import rules
-from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES
+from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES, VOLUME_ORACLES
 from failover.lab.simulation.player import Result, play
 from failover.lab.simulation.saved_seed import read_saved_seed
 from failover.lab.simulation.scenario_file import Script
@@ -148,6 +148,11 @@ CAUGHT = (
     ("runs-a-step-when-pre-scaling", "I68", 7_000_001),
     ("promotes-unasked", "I68", 7_000_001),
     ("discards-unasked", "I68", 7_000_001),
+    ("counts-every-backup", "I69", 6_000_001),
+    ("believes-a-restore", "I69", 6_000_001),
+    ("accepts-loss-unasked", "I69", 6_000_001),
+    ("overwrites-unasked", "I70", 6_000_001),
+    ("never-restarts-the-writer", "I11", 6_000_001),
     ("never-acts", "liveness", 1),
     ("hangs", "liveness", 1),
 )
@@ -263,8 +268,8 @@ def test_a_loss_pages_once_and_a_broken_controller_is_caught(name: str) -> None:
 
 
 def test_every_invariant_is_seen_to_bite_and_every_mutant_is_caught() -> None:
-    invariants = {f"I{number}" for number in range(1, 69)}
-    assert {oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES)} | rules.INVARIANTS == invariants
+    invariants = {f"I{number}" for number in range(1, 71)}
+    assert {oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES, *VOLUME_ORACLES)} | rules.INVARIANTS == invariants
     in_stories = {invariant for invariant, _ in CAUGHT_IN_STORIES.values()}
     in_stories |= {invariant for one in ADAPTIVE_MUTANTS for invariant in one.caught_by}
     assert {invariant for _, invariant, *_ in (*CAUGHT, *HALVES)} | in_stories == invariants | {"liveness"}

@@ -15,6 +15,7 @@ from .faults.registry import drawn_faults, faults_of
 from .oracles import ORACLES
 from .oracles.databases import DATABASES
 from .oracles.team_steps import TEAM_STEPS
+from .oracles.volumes import VOLUMES
 
 SEEDS = 1000
 FAULTS_MARK = 50
@@ -82,6 +83,10 @@ NOT_SIMULATED = {
     "data": "no seed deletes an application",
     "needed": "no simulated fleet has more than one application with manifests",
     "steps-first": "only the seeds with steps reach it, and they have marks of their own",
+    **dict.fromkeys(
+        ("accept-loss", "no-backup", "backup-unproven", "restore-runs", "old-data"),
+        "only the seeds with volumes reach it",
+    ),
     "published": "no seed deletes an application",
     "host-missing": "the host names of simulated databases always exist",
     "foreign-record": "simulated DNS records point to the endpoints in the policy",
@@ -137,6 +142,9 @@ RUNS_WITH_TEAM_STEPS = (
     RunKind.FAILBACK,
     RunKind.OWED_STEPS,
 )
+VOLUME_SEEDS_MIN = 30
+VOLUME_RULES = ("accept-loss", "discard")
+"""The other rules for volumes refuse too rarely for a mark. `tests/volumes` covers them."""
 
 
 COMPARING_SEEDS = 200
@@ -203,6 +211,16 @@ def step_coverage_gaps(
         yield from _missing("oracle", (oracle.label() for oracle in TEAM_STEPS), checks, MARK)
         yield from _missing("step", (f"{kind}/team-step" for kind in RUNS_WITH_TEAM_STEPS), steps, 1)
         yield from _missing("refusal", ["steps-first"], refusals, 1)
+
+
+def volume_coverage_gaps(
+    seeds: int, refusals: Mapping[str, int], steps: Mapping[str, int], checks: Mapping[str, int]
+) -> Iterator[str]:
+    """Like `database_coverage_gaps`, for the seeds with volumes."""
+    if seeds >= VOLUME_SEEDS_MIN:
+        yield from _missing("oracle", (oracle.label() for oracle in VOLUMES), checks, MARK)
+        yield from _missing("step", (f"{kind}/team-step" for kind in ("evacuation", "drain", "failback")), steps, 1)
+        yield from _missing("refusal", VOLUME_RULES, refusals, 1)
 
 
 def _missing(what: str, wanted: Iterable[str], met: Mapping[str, int], mark: int) -> Iterator[str]:

@@ -95,6 +95,8 @@ class Sweep:
             return list(coverage.database_coverage_gaps(self.seeds, self.refusals, self.steps, self.checks))
         if any(SHAPES[name].steps for name in self.fleets):
             return list(coverage.step_coverage_gaps(self.seeds, self.refusals, self.steps, self.checks))
+        if any(SHAPES[name].volumes for name in self.fleets):
+            return list(coverage.volume_coverage_gaps(self.seeds, self.refusals, self.steps, self.checks))
         seldom = list(coverage.comparison_gaps(self.seeds, self.checks))
         if self.seeds < coverage.SEEDS:
             return seldom

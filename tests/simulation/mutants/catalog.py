@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from failover.lab.simulation.fault_schedule import schedule_of
-from failover.lab.simulation.fleet import DATABASE_SEEDS, DRILL_SEEDS, SHAPES, STEP_SEEDS, shape_of
+from failover.lab.simulation.fleet import DATABASE_SEEDS, DRILL_SEEDS, SHAPES, STEP_SEEDS, VOLUME_SEEDS, shape_of
 from failover.lab.simulation.player import Result, play
 
 from . import (
@@ -29,6 +29,7 @@ from . import (
     rules,
     team_steps,
     timetable,
+    volumes,
 )
 from .health_and_execution import Patch
 
@@ -198,6 +199,11 @@ MUTANTS = (
     Mutant(name="runs-a-step-when-pre-scaling", about="runs a step on a suspicion", caught_by=("I68",), patches=team_steps.runs_a_step_when_pre_scaling, faults=("primarys-region-killed",), first=STEP_SEEDS.start),
     Mutant(name="promotes-unasked", about="promotes beside a silent primary without a person", caught_by=("I68",), patches=team_steps.promotes_unasked, faults=("primarys-region-killed",), first=STEP_SEEDS.start),
     Mutant(name="discards-unasked", about="discards data without a person", caught_by=("I68",), patches=team_steps.discards_unasked, faults=("primarys-region-serves-nobody",), first=STEP_SEEDS.start),
+    Mutant(name="counts-every-backup", about="restores the newest backup of any cluster", caught_by=("I69",), patches=volumes.counts_every_backup, faults=("holders-region-killed",), first=VOLUME_SEEDS.start),
+    Mutant(name="believes-a-restore", about="starts the workload whatever its restore has answered", caught_by=("I69",), patches=volumes.believes_a_restore, faults=("holders-region-drained", "volume-jobs-flawed"), first=VOLUME_SEEDS.start),
+    Mutant(name="accepts-loss-unasked", about="restores a reported backup without --accept-loss", caught_by=("I69",), patches=volumes.accepts_loss_unasked, faults=("holders-region-killed",), first=VOLUME_SEEDS.start),
+    Mutant(name="overwrites-unasked", about="overwrites old data without --discard", caught_by=("I70",), patches=volumes.overwrites_unasked, faults=("holders-region-killed",), first=VOLUME_SEEDS.start),
+    Mutant(name="never-restarts-the-writer", about="leaves the workload stopped after a failed restore", caught_by=("I11",), patches=volumes.never_restarts_the_writer, faults=("holders-region-drained", "volume-jobs-flawed"), first=VOLUME_SEEDS.start),
     Mutant(name="never-acts", about="never acts, and gives no reason", caught_by=("liveness",), patches=health_and_execution.never_acts, faults=LOST),
     Mutant(name="hangs", about="starts runs and never continues them", caught_by=("liveness",), patches=health_and_execution.hangs, faults=LOST),
 )  # fmt: skip
