@@ -210,6 +210,8 @@ def _plan_standby(
             faults.append(f"{workload.ref} has no backup to restore: {why}")
         elif why := _why_left_stopped(fleet, workload, state):
             lacks.append(f"{workload.ref} is not started, because {why}")
+            if data := fleet.snapshot.volumes.get(workload.ref):
+                lacks += filter(None, [data.unrestored_claims(cluster)])
         elif why := _why_start_fails(fleet, cluster, state):
             faults.append(f"{workload.ref}: {why}")
         else:
@@ -221,7 +223,9 @@ def _plan_standby(
 
 
 def _why_left_stopped(fleet: FleetView, workload: Workload, state: WorkloadState) -> str:
-    if workload.recovery and not workload.recovery.check:
+    if workload.recovery and workload.recovery.check:
+        return "it is a single writer, so only its backup is tested"
+    if workload.recovery:
         return "it is a single writer, and its backup is not restored without a `recovery.check`"
     if is_single_writer(fleet, workload):
         return "it is a single writer"
