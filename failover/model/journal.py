@@ -476,7 +476,9 @@ class Run:
             return False
         targets = {(move.workload, move.target) for part in plan.applications for move in part.volumes}
         return any(
-            step.cluster in plan.sources if step.after < step.before else (step.workload, step.cluster) in targets
+            step.cluster in plan.sources
+            if step.after < step.before
+            else (step.workload, step.cluster) in targets
             for step in plan.scales
             if step.phase is Phase.CAPACITY and self.steps[step.id].may_have_applied
         )

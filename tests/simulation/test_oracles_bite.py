@@ -269,7 +269,9 @@ def test_a_loss_pages_once_and_a_broken_controller_is_caught(name: str) -> None:
 
 def test_every_invariant_is_seen_to_bite_and_every_mutant_is_caught() -> None:
     invariants = {f"I{number}" for number in range(1, 71)}
-    assert {oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES, *VOLUME_ORACLES)} | rules.INVARIANTS == invariants
+    assert {
+        oracle.invariant for oracle in (*ORACLES, *DATABASE_ORACLES, *VOLUME_ORACLES)
+    } | rules.INVARIANTS == invariants
     in_stories = {invariant for invariant, _ in CAUGHT_IN_STORIES.values()}
     in_stories |= {invariant for one in ADAPTIVE_MUTANTS for invariant in one.caught_by}
     assert {invariant for _, invariant, *_ in (*CAUGHT, *HALVES)} | in_stories == invariants | {"liveness"}

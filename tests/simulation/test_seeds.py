@@ -85,7 +85,11 @@ def test_seeds_play_fleets_of_every_size() -> None:
     met = [shape_of(seed) for seed in range(1, 401)]
     drawn = {replace(shape_of(seed), behaviour=PLAIN_BEHAVIOUR) for seed in range(1, 40001)}
     assert drawn <= set(SHAPES.values())
-    plain = {one for one in SHAPES.values() if not (one.trait or one.database or one.drilled or one.steps or one.volumes)}
+    plain = {
+        one
+        for one in SHAPES.values()
+        if not (one.trait or one.database or one.drilled or one.steps or one.volumes)
+    }
     assert {replace(one, name="", notifies=False) for one in plain} <= {
         replace(one, name="", notifies=False) for one in drawn
     }

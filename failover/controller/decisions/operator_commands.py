@@ -81,7 +81,7 @@ from failover.controller.watches.object_watch import read_target_objects
 from failover.execution.guards.admission import check_applications, check_run, is_automatic, with_overridden
 from failover.execution.guards.rules import override_error, refuse
 from failover.execution.runs.outcome import differs
-from failover.execution.runs.step_gate import is_superseded
+from failover.execution.runs.step_gate import is_superseded, steps_after_a_restore
 from failover.model import api
 from failover.model.accepted_loss import database_moves, require_no_further_loss
 from failover.model.codec import DecodeError, from_plain, to_plain
@@ -522,6 +522,8 @@ class Commands:
             if run.role_written
             else "a step has begun a promotion, and the abort does not undo that: the run stops before it changes DNS"
             if run.promoted
+            else "the workload was already started on its restored volumes, so the run still sends the clients there"
+            if steps_after_a_restore(run)
             else "its steps stay pending, and start again: give a step up with `failover step skip`"
             if run.plan.run_kind is RunKind.OWED_STEPS
             else "the run stops before it changes DNS"

@@ -25,6 +25,8 @@ def refuse_if_stuck(context: Context, run: Run, step: WaitReadyStep) -> Refusal 
     returns = run.plan.run_kind is RunKind.FAILBACK and waited_s >= RETURN_GRACE_S
     if not (run.plan.run_kind.answers_loss or returns) or not _has_waiting_replicas(context, step):
         return None
+    if any(part.volumes for part in run.plan.applications if part.application == step.application):
+        return None  # no other cluster has its data, and its clients must still follow it
     rows = _stuck_replicas(context, step)
     wanted, lost = sum(count for _, _, count in step.targets), sum(row[0] for row in rows)
     if wanted - lost >= step.threshold(wanted):

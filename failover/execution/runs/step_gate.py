@@ -327,7 +327,7 @@ def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
     Changes that were sent are read back. An application whose records changed in one zone changes in its other zones too, unless
     another run supersedes it. A single writer that was stopped is started where the plan says, or else where it ran. An object that
     was deleted to be replaced is created again, with its replicas. A database whose writer was demoted gets one again, and
-    a CronJob that was suspended is resumed. Of an application's own steps, a running Job ends, and the cleanups run.
+    a CronJob that was suspended is resumed. Clients follow restored volumes. Of an application's own steps, a running Job ends, and the cleanups run.
     """
     begun = {
         step.id
@@ -351,7 +351,7 @@ def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
         ):
             chain.add(step.id)
     finishing = begun | stops | chain | _recreation_steps(run.plan, begun) | database_steps_to_finish(run)
-    finishing |= _cron_job_resume_steps(run, begun)
+    finishing |= _cron_job_resume_steps(run, begun) | steps_after_a_restore(run)
     for own in run.plan.team_steps:
         if own.definition.always and not own.question and not is_superseded(run):
             finishing.add(own.id)
@@ -363,6 +363,29 @@ def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
         if step.id in finishing
         or (isinstance(step, ChangeRecordsStep) and (step.application, step.needs) in siblings)
     )
+
+
+def steps_after_a_restore(run: Run) -> set[StepId]:
+    """The DNS changes that follow a workload's start on restored volumes, and the steps that they need.
+
+    Without them, clients would stay with the source, whose pod is stopped or has old data (I70).
+    """
+    targets = {(move.workload, move.target) for part in run.plan.applications for move in part.volumes}
+    if not targets or is_superseded(run):
+        return set()
+    started = {
+        step.application
+        for step in run.plan.scales
+        if (step.workload, step.cluster) in targets and step.after > step.before
+        if may_have_applied(run.steps[step.id])
+    }
+    names = (step for step in run.plan.steps if isinstance(step, ChangeRecordsStep))
+    open_, finishing = [step.id for step in names if step.application in started], set[StepId]()
+    while open_:
+        if (name := open_.pop()) not in finishing:
+            finishing.add(name)
+            open_ += run.plan.by_id[name].needs
+    return finishing
 
 
 def _cron_job_resume_steps(run: Run, begun: Collection[StepId]) -> set[StepId]:

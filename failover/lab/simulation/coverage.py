@@ -219,7 +219,9 @@ def volume_coverage_gaps(
     """Like `database_coverage_gaps`, for the seeds with volumes."""
     if seeds >= VOLUME_SEEDS_MIN:
         yield from _missing("oracle", (oracle.label() for oracle in VOLUMES), checks, MARK)
-        yield from _missing("step", (f"{kind}/team-step" for kind in ("evacuation", "drain", "failback")), steps, 1)
+        yield from _missing(
+            "step", (f"{kind}/team-step" for kind in ("evacuation", "drain", "failback")), steps, 1
+        )
         yield from _missing("refusal", VOLUME_RULES, refusals, 1)
 
 

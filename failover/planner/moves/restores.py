@@ -18,7 +18,7 @@ from failover.model.reasons import (
     RESTORE_RUNS,
     Refusal,
 )
-from failover.model.steps import ChangeRecordsStep, ProveGoneStep, ScaleField, ScaleStep, Step
+from failover.model.steps import ChangeRecordsStep, ProveGoneStep, ScaleField, ScaleStep, Step, WaitReadyStep
 from failover.model.team_steps import StepMove, TeamStep
 from failover.model.text import short_duration
 from failover.model.values import replace
@@ -210,6 +210,10 @@ def _tied(
     def needs_of(step: Step) -> tuple[StepId, ...]:
         if step in starts:
             return transfers
+        if isinstance(step, WaitReadyStep):
+            # Otherwise its patience would run out during a long restore, or outlast a failed one.
+            awaited = {(cluster, ref) for cluster, ref, _ in step.targets}
+            return ids(start for start in starts if (start.cluster, start.workload) in awaited)
         return ids(starts) if replaces_old_data and isinstance(step, ChangeRecordsStep) else ()
 
     tied, position = [needing(step, needs_of(step)) for step in planned], min(map(planned.index, starts))

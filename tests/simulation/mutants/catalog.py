@@ -12,7 +12,14 @@ from dataclasses import dataclass
 from typing import Any
 
 from failover.lab.simulation.fault_schedule import schedule_of
-from failover.lab.simulation.fleet import DATABASE_SEEDS, DRILL_SEEDS, SHAPES, STEP_SEEDS, VOLUME_SEEDS, shape_of
+from failover.lab.simulation.fleet import (
+    DATABASE_SEEDS,
+    DRILL_SEEDS,
+    SHAPES,
+    STEP_SEEDS,
+    VOLUME_SEEDS,
+    shape_of,
+)
 from failover.lab.simulation.player import Result, play
 
 from . import (

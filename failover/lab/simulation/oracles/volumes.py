@@ -61,7 +61,8 @@ class StartsWithItsData(VolumeOracle):
         self.must(bool(records), at, f"{starts} on an empty volume")
         self.must(records <= volumes.current, at, f"{starts} with old data, which {source} does not have")
         missing = volumes.current - records
-        shown = [move.backup for part in run.plan.applications for move in part.volumes if move.backup]
+        moves = (move for part in run.plan.applications for move in part.volumes)
+        shown = [move.backup for move in moves if move.backup and move.target == target]
         if shown and any(request.get("accept_loss") for request in self.requests_of(run)):
             is_that = any((backup.id, backup.records) == (shown[0].id, records) for backup in volumes.backups)
             self.must(is_that, at, f"{starts} with other data than the accepted {shown[0]}")
