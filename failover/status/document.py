@@ -22,6 +22,7 @@ from failover.status.incident_rows import IncidentRow
 from failover.status.suspension_rows import (
     SuspensionRow,
 )
+from failover.status.volume_rows import VolumeRow
 
 Details = dict[str, Any]
 """A part that is only shown, and on which no condition depends."""
@@ -392,7 +393,9 @@ class ApplicationRow(TypedDict):
     adaptive: NotRequired[bool]
     """Automation may suspend and restore its addresses."""
     stopped: NotRequired[bool]
-    """The application was deployed with `replicas: 0`. Also true during the deploys that stop and restart it."""
+    """The application was deployed with `replicas: 0`. Also true during the deploys that stop and restart it, and a planned move of its volumes."""
+    moves_volumes: NotRequired[bool]
+    """A drain or failback has stopped it to copy its volumes, and its clients fail."""
     unpublished: NotRequired[bool]
     """None of its DNS names was ever published, so it has no clients."""
     first_deploy: NotRequired[bool]
@@ -529,6 +532,12 @@ class RunRow(TypedDict):
     silent_servers: list[str]
     steps: NotRequired[str]
     """How its applications' own steps went, in few words."""
+    restores: NotRequired[bool]
+    """It moves a workload's volumes."""
+    volume_job_failure: NotRequired[str]
+    """Why its backup or restore has failed."""
+    left_writers: NotRequired[list[str]]
+    """Set if it is incomplete only because it has left these applications' single writers to a person."""
     handed_over: NotRequired[bool]
     """It is incomplete only because applications that wait for a person continue in another run."""
 
@@ -605,6 +614,8 @@ class Status(TypedDict):
     incidents: NotRequired[list[IncidentRow]]
     """The open incidents and the latest that have ended, oldest first."""
     databases: NotRequired[list[DatabaseRow]]
+    restored_volumes: NotRequired[list[VolumeRow]]
+    """The workloads with `volumes: restored`. The key `volumes` has the controllers' own disks."""
     drills: NotRequired[Drills]
     differences: NotRequired[list[DifferenceRow]]
     unlisted: NotRequired[list[UnlistedRow]]
