@@ -17,7 +17,7 @@ from failover.model.policy import Policy, Writers
 from failover.model.team_steps import StepJobState
 from failover.policy.recovery_document import RecoveryDocument, compile_recovery
 
-from .fault_layers import Layers
+from .fault_layers import AttributeOverrides, Layers
 from .fleet import WEB, WRITER_CLUSTERS
 from .simulated_targets import SimCluster
 
@@ -85,6 +85,8 @@ class SimVolumes(InMemoryVolumes):
         self.overwrites: list[Overwrite] = []
         self.typed: list[TypedCommand] = []
         self.schedules_run = True
+        self.trouble = AttributeOverrides()
+        """Sets `flaws` and `schedules_run`. Unlike the world's overrides, these excuse no inaction of the controller."""
         for name, cluster in self._clusters.items():
             cluster.step_jobs.is_dead = partial(dead.has, name)
         self.install(Random(f"copying/{seed}").choice((2.0, 6.0, 20.0)))  # noqa: S311 - reproducible, not secret

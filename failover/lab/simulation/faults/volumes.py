@@ -79,11 +79,11 @@ def holders_region_drained(world: SimulatedWorld) -> None:
 def volume_jobs_flawed(world: SimulatedWorld) -> Undo:
     volumes, flaw = volumes_of(world), world.random.choice(list(Flaw))
     names = world.random.choice(([random_cluster(world)], list(volumes.records)))
-    return world.attribute_overrides.set(volumes, "flaws", dict.fromkeys(names, flaw))
+    return volumes.trouble.set(volumes, "flaws", dict.fromkeys(names, flaw))
 
 
 trouble("backups-stop")(
-    lambda world: world.attribute_overrides.set(volumes_of(world), "schedules_run", False)
+    lambda world: volumes_of(world).trouble.set(volumes_of(world), "schedules_run", False)
 )
 
 

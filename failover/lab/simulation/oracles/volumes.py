@@ -106,12 +106,13 @@ class OldDataIsKept(VolumeOracle):
 class NotLeftStopped(VolumeOracle):
     invariant, about = "I11", "the workload is not left stopped while the cluster with its data answers"
 
-    PATIENCE_S, IN_A_RUN_S = 30.0, 2 * JOB_TIMEOUT_S + 60.0
-    """How long it may be stopped without an open run, and with one."""
+    PATIENCE_S, AFTER_FAULT_S, IN_A_RUN_S = 3.0, 30.0, 2 * JOB_TIMEOUT_S + 60.0
+    """How long it may be stopped: without an open run; the same, if a fault has hindered its restart; and in a run."""
 
     def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         super().__init__(world, runs)
         self.looked_at = self.excused_at = self.in_a_run_at = 0.0
+        self.patience_s = self.PATIENCE_S
 
     def see(self, event: trace.Event) -> None:
         world, holder = self.world, self.volumes.holder
@@ -123,12 +124,12 @@ class NotLeftStopped(VolumeOracle):
             leader is not None and leader.acting and world.control_is_up(holder) and not is_hindered(world)
         )
         if not is_free or world.wanted(holder, WEB):
-            self.excused_at = event.at
+            self.excused_at, self.patience_s = event.at, self.PATIENCE_S if is_free else self.AFTER_FAULT_S
             return
         if any(run.plan.team_steps and not run.closed for run in self.runs.by_id.values()):
             self.in_a_run_at = event.at
         stopped_s = event.at - self.excused_at
-        is_forgotten = min(stopped_s, event.at - self.in_a_run_at) > self.PATIENCE_S
+        is_forgotten = min(stopped_s, event.at - self.in_a_run_at) > self.patience_s
         sentence = f"{WEB} has been stopped for {stopped_s:.0f} s, although {holder} has its data and answers"
         self.must(not is_forgotten and stopped_s <= self.IN_A_RUN_S, event.at, sentence)
 
