@@ -57,7 +57,7 @@ class StartsWithItsData(VolumeOracle):
 
     def _check_start(self, at: float, run: TrackedRun, target: ClusterName) -> None:
         volumes, starts = self.volumes, f"run {run.id} starts {WEB} in {target}"
-        records, source = volumes.records[target], volumes.holder
+        records, source = frozenset(volumes.records[target]), volumes.holder
         self.must(bool(records), at, f"{starts} on an empty volume")
         self.must(records <= volumes.current, at, f"{starts} with old data, which {source} does not have")
         missing = volumes.current - records
