@@ -120,3 +120,13 @@ def test_a_native_sidecar_that_kubernetes_has_stopped_is_not_the_cause() -> None
     assert judge_job(job("Failed"), [failed], NOW).cause == "container main ended with exit code 4"
     failed["status"] |= {"phase": "Running", "containerStatuses": [{"name": "main", "state": ended(0)}]}
     assert judge_job(job(), [failed], NOW).cause == ""
+
+
+def test_the_answer_of_a_restore_is_kept_whole_and_is_never_the_cause_of_a_failed_check() -> None:
+    answer = f'{{"id": "{"a" * 190}",\n "bytes": 9, "note": "{"b" * 200}"}}'
+    restored = ended(0, message=answer)
+    assert (
+        judge_job(job("Complete"), [pod("Succeeded", restore=restored, check=ended(0))], NOW).output == answer
+    )
+    failed = judge_job(job("Failed"), [pod("Failed", restore=restored, check=ended(1))], NOW)
+    assert (failed.cause, failed.message) == ("container check ended with exit code 1", "")

@@ -30,7 +30,9 @@ def test_a_standby_drill_restores_to_scratch_volumes_sees_them_go_and_measures_t
         assert (check.template.name, check.uses_scratch_volumes) == ("check", True)
         assert jobs.scratch_claims("shop", check.name) == ()
         assert (fleet.running(), fleet.published(), fleet.volumes.records[SOUTH]) == ([NORTH], [NORTH], {-1})
-        (row,) = (await report(fleet)).steps
+        ended = await report(fleet)
+        assert ended.result == "passed for the backups of 1 application"
+        (row,) = ended.steps
         assert f"restored backup {dict(check.environment)['FAILOVER_BACKUP']} " in row.note
         plan = await fleet.ask("plan", "drain", "region/north")
         (seconds,) = re.findall(r"a restore last took (\d+)", str(plan["plan"]["applications"]))
@@ -50,7 +52,7 @@ def test_a_backup_that_cannot_be_restored_fails_the_drill(flaw: Flaw, cause: str
         await fleet.clock.sleep(200)
         ended = await report(fleet)
         assert ended.outcome == DrillOutcome.FAILED
-        assert cause in ended.result
+        assert cause in ended.verdict
         assert fleet.running() == [NORTH]
 
     play(story, drilled(STANDBY))

@@ -218,7 +218,11 @@ def result_of(record: DrillRecord) -> str:
     proven = {recovery.application for recovery in measured.recoveries}
     proven.update(standby.application for standby in measured.standbys)
     proven -= without_proof
-    return f"passed for {len(proven)} of {counted(len(proven) + len(without_proof), 'application')}"
+    result = f"passed for {len(proven)} of {counted(len(proven) + len(without_proof), 'application')}"
+    checked = {step.application for step in (record.ended.steps if record.ended else ()) if step.stands_for}
+    if checked == without_proof and not proven:
+        return f"passed for the backups of {counted(len(checked), 'application')}"
+    return f"{result}, and for the backups of {len(checked)}" if checked else result
 
 
 def drill_summary(record: DrillRecord) -> str:
@@ -357,7 +361,7 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
     if began.drill.how is DrillMethod.STANDBY:
         yield "No clients moved, so outage detection, DNS changes and the recovery time were not tested."
         yield "One replica of a workload does not show that the standby can carry the full load."
-        if ended is not None and ended.steps:
+        if ended is not None and any(not step.stands_for for step in ended.steps):
             yield "A rehearsal shows that a step's Job can run, but not that it does its work in a real move."
         return
     if began.drill.how is DrillMethod.PLAN:

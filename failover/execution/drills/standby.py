@@ -101,7 +101,9 @@ def standby_outcome(
         "started": [one.title for one in ran if one.gaps],
     }
     said = [f"{join_abbreviated(titles, LISTED_MAX)} {what}" for what, titles in groups.items() if titles]
-    said += [f"{counted(len(steps), 'step')} succeeded in the rehearsal"] * bool(steps)
+    checks = sum(bool(step.stands_for) for step in steps)
+    said += [f"restored and checked {counted(checks, 'backup')}"] * bool(checks)
+    said += [f"{counted(len(steps) - checks, 'step')} succeeded in the rehearsal"] * (len(steps) > checks)
     return DrillOutcome.PASSED, "; ".join(filter(None, (*said, gaps)))
 
 

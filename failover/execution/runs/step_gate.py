@@ -327,7 +327,8 @@ def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
     Changes that were sent are read back. An application whose records changed in one zone changes in its other zones too, unless
     another run supersedes it. A single writer that was stopped is started where the plan says, or else where it ran. An object that
     was deleted to be replaced is created again, with its replicas. A database whose writer was demoted gets one again, and
-    a CronJob that was suspended is resumed. Clients follow restored volumes. Of an application's own steps, a running Job ends, and the cleanups run.
+    a CronJob that was suspended is resumed. Clients follow restored volumes. Of an application's own steps, a running Job
+    ends, and the cleanups run.
     """
     begun = {
         step.id

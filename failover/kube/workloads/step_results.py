@@ -145,7 +145,11 @@ def _first_message(pods: Sequence[RawObject]) -> str:
             last = max(
                 written, key=lambda ended: (bool(ended.get("exitCode")), ended.get("finishedAt") or "")
             )
-            return one_line(last["message"], MESSAGE_CHARS_MAX)
+            # An answer in JSON from a container that succeeded does not explain another one's failure.
+            is_answer = last["message"].lstrip().startswith("{") and not last.get("exitCode")
+            return (
+                "" if is_answer and _phase(pod) == "Failed" else one_line(last["message"], MESSAGE_CHARS_MAX)
+            )
     return ""
 
 
