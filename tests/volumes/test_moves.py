@@ -37,6 +37,7 @@ def test_a_drain_and_its_failback_lose_nothing_and_state_their_downtime() -> Non
 
         failback = await fleet.finish("failback")
         assert failback.state is RunState.DONE
+        assert "does not copy data" not in " ".join(failback.plan.applications[0].notes)
         assert "downtime: its last move took" in " ".join(failback.plan.applications[0].notes)
         assert serves(fleet) == [NORTH]
         assert fleet.lacking_in(NORTH) == []

@@ -93,6 +93,8 @@ def notes_of(fleet: FleetView, application: Application, target: Target) -> Iter
                 f"workload {ref} must run in only one cluster, so the plan first stops an "
                 f"extra instance in {cluster} that failover did not start"
             )
+        if target.workload.recovery:  # `restores` says what happens to its data
+            continue
         home = writer_failback_clusters(fleet, target)[0]
         yield (
             f"workload {ref} stops in {cluster} and starts in {home} with the data that "
