@@ -154,7 +154,7 @@ def test_a_drain_whose_leader_is_killed_and_its_failback_lose_nothing(wikis: lis
         assert wiki.lacking_in(east) == known
         assert regions_in_order(wiki, began)[-2:] == ["west", "east"]
         assert len(regions_in_order(wiki, began)) <= 3
-    print(f"Pages: {[page.title for page in fleet.pages(began) if page.event == 'firing']}")
+    assert [page for page in fleet.pages(began) if "wiki" in page.title or "notes" in page.title] == []
 
 
 def test_a_wrong_path_and_an_empty_repository_never_yield_a_running_wiki(wikis: list[Wiki]) -> None:
