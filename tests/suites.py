@@ -131,6 +131,10 @@ LABS = (
 )
 """These start labs or servers of their own, and wait for real time."""
 COMPUTE_FOR_LONG = (
+    *(
+        f"volumes/test_{name}.py"
+        for name in ("drills", "faults", "forecast", "moves", "planned_downtime", "screens")
+    ),
     "controller/",
     "disasters/test_disasters.py",
     "dnszones/test_changes_split_to_limits.py",
