@@ -415,7 +415,7 @@ def _by_their_data(
 ) -> dict[tuple[ClusterName, WorkloadRef], WorkloadState]:
     """Counts a workload with `volumes: restored` only where its current data is.
 
-    Pods on old data serve nobody. And if a move stopped the workload before its cluster was lost, it is lost with that cluster.
+    Pods on old data serve nobody. A workload that an unfinished move has stopped still has to leave its cluster.
     """
     changed: dict[tuple[ClusterName, WorkloadRef], WorkloadState] = {}
     for ref, data in snapshot.volumes.items():
@@ -423,9 +423,9 @@ def _by_their_data(
             (name, ref): as_empty(states[name, ref]) for name in data.old_data if (name, ref) in states
         }
         stopped = data.record.stopped_replicas if data.record else 0
-        if data.holder and stopped and request.run_kind is RunKind.EVACUATION:
-            state, verdict = states.get((data.holder, ref)), snapshot.judgement.of_cluster(data.holder)
-            if state and verdict and verdict.control.state is not SignalState.UP:
+        if data.holder and stopped and request.run_kind in (RunKind.EVACUATION, RunKind.DRAIN):
+            state = states.get((data.holder, ref))
+            if state and not state.wanted and data.holder in request.sources:
                 changed[data.holder, ref] = replace(state, wanted=stopped)
     return states | changed if changed else states
 

@@ -4,7 +4,7 @@ import pytest
 
 from failover.lab.fakes.volumes import Flaw
 from failover.model.journal import RunState
-from tests.support.database_fleet import NORTH, SOUTH
+from tests.support.database_fleet import NORTH, SOUTH, WEST
 from tests.volumes.stage import AFTER_LOSS, VolumeFleet, play
 
 SLOW_START_S = 100.0
@@ -62,5 +62,39 @@ def test_an_evacuation_ends_as_soon_as_its_restore_has_failed() -> None:
         run = await fleet.finish("evacuation", **AFTER_LOSS)
         assert run.closed_at is not None
         assert (run.closed_at - run.opened_at).total_seconds() < 30
+
+    play(story)
+
+
+def test_an_evacuation_whose_target_is_lost_can_be_repeated_although_the_workload_is_stopped() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        fleet.volumes.install(seconds=100)
+        fleet.paths.kill(NORTH)
+        fleet.paths.control.clear()
+        await fleet.clock.sleep(60)
+        await fleet.until_idle()
+        await fleet.begin("evacuation", overrides=["single-writer"])
+        await fleet.until(lambda: f"restore@{SOUTH}" in fleet.steps_run(), seconds=200, step=1)
+        await fleet.lose(SOUTH)
+        await fleet.finish("evacuation", overrides=["single-writer", "regions-at-once"])
+        assert fleet.running() == fleet.published() == [WEST]
+        assert fleet.lacking_in(WEST) == []
+
+    play(story)
+
+
+@pytest.mark.parametrize("first", ["region/north", "region/south"])
+def test_after_two_losses_the_failbacks_leave_the_workload_at_home_and_stop_the_old_pod(first: str) -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fleet.say("cordon", target=f"cluster/{WEST}")
+        for lost, domain in ((NORTH, "region/north"), (SOUTH, "region/south")):
+            await fleet.lose(lost)
+            await fleet.finish("evacuation", domain, **AFTER_LOSS, discard=True)
+            await fleet.revive(lost)
+            await fleet.clock.sleep(100)
+        for domain in sorted(("region/north", "region/south"), key=lambda name: name != first):
+            assert (await fleet.finish("failback", domain)).state is RunState.DONE
+            assert fleet.published() == [NORTH]
+        assert fleet.running() == fleet.published() == [NORTH]
 
     play(story)

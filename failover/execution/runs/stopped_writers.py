@@ -69,10 +69,14 @@ def _restart_steps(run: Run, steps: list[ScaleStep]) -> list[ScaleStep]:
         return []  # the target may be the primary
     if not all(_never_began(run.steps[step.id]) for step in starts):
         return []
+    holders = {move.workload: move.source for part in run.plan.applications for move in part.volumes}
     found: dict[ClusterName, int] = {}
     for step in stops:
-        # A pod that was stopped in the target has old data.
-        if step.cluster not in (*lost_clusters(run), *(start.cluster for start in starts)):
+        # Of a workload with restored volumes, the pods that were stopped in other clusters have old data.
+        if (
+            step.cluster not in lost_clusters(run)
+            and holders.get(step.workload, step.cluster) == step.cluster
+        ):
             found[step.cluster] = max(step.before, found.get(step.cluster, 0))
     return [
         replace(

@@ -61,7 +61,13 @@ def notes_of(fleet: FleetView, application: Application, target: Target) -> Iter
         state, row = fleet.state(cluster, ref), target.replicas.at(cluster)
         if state is None:
             continue
-        if cluster in failback_clusters(fleet) and state.wanted and row.resting and replacing - {cluster}:
+        if (
+            cluster in failback_clusters(fleet)
+            and state.wanted
+            and row.resting
+            and replacing - {cluster}
+            and not target.workload.recovery
+        ):
             yield (
                 f"the returning cluster {cluster} runs {state.wanted} replicas of {ref} again, so the fleet has "
                 "extra replicas until their replacements in other clusters are removed"

@@ -35,12 +35,16 @@ def with_restores(fleet: FleetView, parts: Sequence[ApplicationSteps]) -> list[A
     if not fleet.snapshot.volumes:
         return list(parts)
     applications = {application.name: application for application in fleet.policy.applications}
-    return [
-        _with_restores(fleet, applications[part.plan.application], part)
-        if part.plan.application in applications
-        else part
-        for part in parts
-    ]
+    completed = []
+    for part in parts:
+        application = applications.get(part.plan.application)
+        if application is None or not application.restored_workloads:
+            completed.append(part)
+        else:
+            completed.append(
+                _with_old_pods_stopped(fleet, _with_restores(fleet, application, part), application)
+            )
+    return completed
 
 
 def _with_restores(fleet: FleetView, application: Application, part: ApplicationSteps) -> ApplicationSteps:
@@ -64,6 +68,28 @@ def _with_restores(fleet: FleetView, application: Application, part: Application
         return part
     plan = replace(part.plan, volumes=tuple(moves), notes=(*part.plan.notes, *notes))
     return replace(part, plan=plan, steps=_tied(fleet, application, part.steps, added, moves))
+
+
+def _with_old_pods_stopped(
+    fleet: FleetView, part: ApplicationSteps, application: Application
+) -> ApplicationSteps:
+    """A person's failback stops the pods on old data in a returning standby. Their volumes stay as they are."""
+    if not (fleet.returns and fleet.request.by_person) or part.plan.left_out:
+        return part
+    targets = {(move.workload, move.target) for move in part.plan.volumes}
+    stops = [
+        Resize.of(cluster, state, 0, "these pods have old data")
+        for workload in application.restored_workloads
+        if (data := fleet.snapshot.volumes.get(workload.ref))
+        for cluster in sorted(fleet.sources & data.old_data)
+        if (workload.ref, cluster) not in targets
+        if (state := fleet.read_state(cluster, workload.ref)) and state.wanted
+    ]
+    notes = (f"{stop.workload} stops in {stop.cluster}, whose volumes keep their old data" for stop in stops)
+    steps = Builder(application=application.name).move_writer(stops, (), ())
+    return replace(
+        part, plan=replace(part.plan, notes=(*part.plan.notes, *notes)), steps=(*steps, *part.steps)
+    )
 
 
 def _starts(steps: Sequence[Step]) -> list[ScaleStep]:

@@ -47,6 +47,9 @@ def fail_back_writers(fleet: FleetView, application: Application, targets: Targe
     """Sets each returning single writer's target to 0 in the other clusters. Refuses if two instances could write."""
     sentences, moving = {}, []
     for target in (one for one in targets.values() if one.single):
+        if data := fleet.snapshot.volumes.get(target.ref):
+            homes = writer_failback_clusters(fleet, target)
+            target.goal |= {name: 0 for name in data.old_data if name in target.goal and name not in homes}
         stopping, unreachable = other_writer_clusters(fleet, target)
         target.goal |= dict.fromkeys(stopping, 0)
         moving += [target.workload] if stopping or unreachable else []
