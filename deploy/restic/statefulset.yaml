@@ -99,8 +99,7 @@ items:
               containers:
                 - name: check   # Replace it with a check that knows your data.
                   image: restic/restic:0.18.1
-                  command: [sh, -c, 'find /data -type f | grep -q .']
-                  terminationMessagePolicy: FallbackToLogsOnError
+                  command: [sh, -c, 'find /data -type f | grep -q . || { echo empty >/dev/termination-log; exit 1; }']
                   volumeMounts: *mounts
               volumes: *volumes
 

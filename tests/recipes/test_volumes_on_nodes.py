@@ -23,7 +23,7 @@ from tests.recipes.wiki import BACKUP_INTERVAL_S, CLAIMS, Wiki, prepare_rig, rep
 BOTH = "--application wiki --application notes"
 DRAIN = f"failover drain region/east {BOTH} --reason maintenance"
 DRILL = "failover drill run nightly"
-FAILED, REFUSED = 3, 4
+FAILED, REFUSED, PARTIAL = 3, 4, 5
 
 
 def add_wikis(fleet: Fleet) -> list[Wiki]:
@@ -106,7 +106,8 @@ def test_a_drill_restores_into_scratch_claims_and_fails_with_the_check(wikis: li
     sees_backup = "ls /data/*/records/* >/dev/null && ! ls /data/*/old"
     with notes.changed(west, "check-backup", "containers/0/command/2", sees_backup):
         drill(0)
-    with wiki.changed(west, "check-backup", "containers/0/command/2", "echo the index is damaged; exit 1"):
+    fails = "echo the index is damaged >/dev/termination-log; exit 1"
+    with wiki.changed(west, "check-backup", "containers/0/command/2", fails):
         assert "the index is damaged" in drill(FAILED)
     for each in wikis:
         assert_runs_only_in(each, each.east, west)
@@ -173,7 +174,7 @@ def test_a_wrong_path_and_an_empty_repository_never_yield_a_running_wiki(wikis: 
     # Only the restore is misdirected, so nothing warns before the writers have stopped.
     wait_until_allowed(fleet, DRAIN)
     with misdirect("restore"):
-        said = " ".join(type_and_show(fleet, DRAIN, FAILED).split())
+        said = " ".join(type_and_show(fleet, DRAIN, PARTIAL).split())
     assert "repository does not exist" in said
     assert "no complete backup" in said
     failed_at = time.time()
@@ -207,7 +208,7 @@ def accept_loss_as_offered(wiki: Wiki, lost_at: float) -> None:
     pause_s = wiki.wait_for_writes(west, lost_at)
     lost = wiki.lacking_in(west)
     print(
-        f"{wiki.name}: offered {offered_at - lost_at:.0f} s after the loss, and down for {pause_s:.0f} s. The point "
+        f"{wiki.name}: accepted {offered_at - lost_at:.0f} s after the loss, and down for {pause_s:.0f} s. The point "
         f"was {lost_at - point:.0f} s before the loss; {len(lost)} of {len(wiki.client.writes())} records were lost."
     )
     assert [write for write in lost if write.at < point] == []
