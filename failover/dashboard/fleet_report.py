@@ -71,7 +71,9 @@ class LastDrill:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AuditedApplication:
-    """`rpo_s` is by database or workload. `answer` is the worst of `forecast`, which is worst first. `last_drill`: None if never tested."""
+    """`rpo_s` is by database or workload. `answer` is the worst of `forecast`, which is worst first. `last_drill`: None
+    if never tested.
+    """
 
     name: str
     mode: str

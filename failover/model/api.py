@@ -85,15 +85,15 @@ class WithSecrets(Said):
 
 
 class Planning(WithSecrets):
-    """A request for a plan. `kind`: the kind of run. `looks`: runs in progress do not cause a refusal. `cluster`: the cluster that
-    a prune empties. `strict`: the command fails if a cluster does not answer.
+    """A request for a plan. `kind`: the kind of run. `looks`: runs in progress do not cause a refusal. `cluster`: the
+    cluster that a prune empties. `strict`: the command fails if a cluster does not answer.
 
-    For a `switch` or a `rejoin`, `domain` is a database, `cluster` is a database member, and `accept_loss` allows writes to be
-    lost. `connection_drain_s` replaces the applications' `connectionDrain` in a `drain`, `failback`, `rebalance` or `sync`.
-    `keep_running`: a `drain` leaves the original replicas running.
+    For a `switch` or a `rejoin`, `domain` is a database, `cluster` is a database member, and `accept_loss` allows
+    writes to be lost. `connection_drain_s` replaces the applications' `connectionDrain` in a `drain`, `failback`,
+    `rebalance` or `sync`. `keep_running`: a `drain` leaves the original replicas running.
 
-    For workloads with `volumes: restored`, `accept_loss` lets an `evacuation` restore the reported backup, and `discard` lets a
-    restore overwrite a cluster's old data.
+    For workloads with `volumes: restored`, `accept_loss` lets an `evacuation` restore the reported backup, and
+    `discard` lets a restore overwrite a cluster's old data.
     """
 
     kind: str = "evacuation"

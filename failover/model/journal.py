@@ -464,8 +464,8 @@ class Run:
 
     @property
     def committed(self) -> bool:
-        """Whether the run has, or may have, changed DNS or a primary, or moved a single writer. Such a run continues to its
-        end even if its source recovers.
+        """Whether the run has, or may have, changed DNS or a primary, or moved a single writer. Such a run continues to
+        its end even if its source recovers.
         """
         return self.dns_written or self.role_written or self.promoted or self._has_moved_a_writer()
 

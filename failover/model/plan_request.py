@@ -41,7 +41,8 @@ class PlanRequest:
     member: ClusterName | None = None
     """For a database command: the member that becomes the writer, or that rejoins."""
     accepts_loss: bool = False
-    """A person has accepted that a database command may lose writes, or that an evacuation restores reported backups."""
+    """A person has accepted that a database command may lose writes, or that an evacuation restores reported backups.
+    """
     discards: bool = False
     """A person lets a restore overwrite a cluster's old data."""
     connection_drain_s: float | None = None

@@ -41,7 +41,9 @@ class MoveKind(StrEnum):
 
 
 class VolumeJob(StrEnum):
-    """What a step does for a workload with `volumes: restored`. Its answer is checked, and no person can stand in for it."""
+    """What a step does for a workload with `volumes: restored`. Its answer is checked, and no person can stand in for
+    it.
+    """
 
     BACKUP = "backup"
     RESTORE = "restore"

@@ -1,7 +1,7 @@
 """A backup of a workload's volumes, and what the team's Jobs say about backups (docs/guides/volumes.md).
 
-A Job answers with JSON objects in its termination message. An exit code of 0 is no evidence, because backup tools also report
-success after restoring nothing.
+A Job answers with JSON objects in its termination message. An exit code of 0 is no evidence, because backup tools also
+report success after restoring nothing.
 """
 
 import json
@@ -36,7 +36,8 @@ class Backup:
 class BackupReport:
     """The backups that one cluster can read, by its newest report.
 
-    `problem`: why it can read none. `unread`: why even that is unknown. `restoring`: its restore Jobs that have not ended.
+    `problem`: why it can read none. `unread`: why even that is unknown. `restoring`: its restore Jobs that have not
+    ended.
     """
 
     backups: tuple[Backup, ...] = ()

@@ -1,8 +1,10 @@
-"""Which cluster has the current data of a workload with `volumes: restored`, and which backup another cluster would restore.
+"""Which cluster has the current data of a workload with `volumes: restored`, and which backup another cluster would
+restore.
 
-That cluster is the *holder*. Only its backups count, and only those that began after it got the data (I69). For example, `east`
-is lost at 12:00, and `west` restores east's backup of 11:58. At 12:30 `east` returns with *old data*, and backs that up. This
-backup is the newest of all, but never counts, not even after the failback has made `east` the holder again.
+That cluster is the *holder*. Only its backups count, and only those that began after it got the data (I69). For
+example, `east` is lost at 12:00, and `west` restores east's backup of 11:58. At 12:30 `east` returns with *old data*,
+and backs that up. This backup is the newest of all, but never counts, not even after the failback has made `east` the
+holder again.
 """
 
 from collections.abc import Collection, Mapping
@@ -44,8 +46,9 @@ class VolumeMove:
 class VolumeRecord:
     """What the runs up to `run` say about a workload's data.
 
-    `since`: when the holder got it, from the backup `restored`. `old_data`: the clusters with writes that the holder may lack.
-    `downtime_s`: of the last move that lost nothing. `stopped_replicas`: what a run has stopped, and started nowhere.
+    `since`: when the holder got it, from the backup `restored`. `old_data`: the clusters with writes that the holder
+    may lack. `downtime_s`: of the last move that lost nothing. `stopped_replicas`: what a run has stopped, and started
+    nowhere.
     """
 
     run: RunId

@@ -23,7 +23,9 @@ def _at_least_a_second(seconds: float) -> float:
 
 
 class RecoveryDocument(Document):
-    """The Jobs that copy a workload's volumes (docs/guides/volumes.md). Each is `NAMESPACE/NAME` of a CronJob in all its clusters."""
+    """The Jobs that copy a workload's volumes (docs/guides/volumes.md). Each is `NAMESPACE/NAME` of a CronJob in all
+    its clusters.
+    """
 
     rpo: Annotated[Duration, AfterValidator(_at_least_a_second)] = Field(
         description="Recovery point objective: how old the newest backup may be. Allow about three backup intervals."

@@ -393,7 +393,9 @@ class ApplicationRow(TypedDict):
     adaptive: NotRequired[bool]
     """Automation may suspend and restore its addresses."""
     stopped: NotRequired[bool]
-    """The application was deployed with `replicas: 0`. Also true during the deploys that stop and restart it, and a planned move of its volumes."""
+    """The application was deployed with `replicas: 0`. Also true during the deploys that stop and restart it, and a
+    planned move of its volumes.
+    """
     moves_volumes: NotRequired[bool]
     """A drain or failback has stopped it to copy its volumes, and its clients fail."""
     unpublished: NotRequired[bool]

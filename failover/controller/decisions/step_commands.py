@@ -150,7 +150,9 @@ def _answer(run: RunId, step: TeamStep, decision: StepDecision) -> api.Data:
 
 
 def refuse_steps_during_upgrade(context: Context, policy: Policy) -> None:
-    """Raises UsageError if the policy has steps or a `recovery`, and a controller could read neither it nor the journal of its runs."""
+    """Raises UsageError if the policy has steps or a `recovery`, and a controller could read neither it nor the journal
+    of its runs.
+    """
     older = [peer.name for peer in context.controllers() if not peer.reads_steps]
     if older and any(application.steps for application in policy.applications):
         raise UsageError(f"upgrade {join_abbreviated(older)} first: older controllers cannot read `steps`")

@@ -47,7 +47,9 @@ GRACE_S = 60.0
 SOURCE_SILENCE_S, SOURCE_START_S = 5.0, 30.0
 """In a failover, a source counts as lost if it cannot be read, or starts no pod for a step, for this long."""
 VOLUME_SILENCE_S, VOLUME_START_S = 90.0, 180.0
-"""A workload is down while its volume Jobs run. They fail if their cluster is silent, or their pod cannot start, for this long."""
+"""A workload is down while its volume Jobs run. They fail if their cluster is silent, or their pod cannot start, for
+this long.
+"""
 
 
 class TeamStepJobs:

@@ -32,7 +32,8 @@ def pod_startup_s(drills: Iterable[DrillRecord], runs: Sequence[Run]) -> dict[st
 def step_durations_s(drills: Iterable[DrillRecord], runs: Iterable[Run]) -> dict[tuple[str, str], float]:
     """The seconds of each step's latest successful Job, by application and name. A drill's times outlive its runs.
 
-    A rehearsal does not count, because it skips the step's work. The check of a backup does, as that workload's restore.
+    A rehearsal does not count, because it skips the step's work. The check of a backup does, as that workload's
+    restore.
     """
     reports = [(record.began_at, record.ended.steps) for record in drills if record.ended]
     reports += ((run.opened_at, tuple(drilled_steps([run]))) for run in runs if run.plan.team_steps)

@@ -1,4 +1,6 @@
-"""Keeps the checks of steps' templates and the reports of backups up to date, and reports a step that could not run before a move needs it."""
+"""Keeps the checks of steps' templates and the reports of backups up to date, and reports a step that could not run
+before a move needs it.
+"""
 
 import asyncio
 from collections.abc import Iterator

@@ -28,7 +28,9 @@ def volume_records(runs: Sequence[Run]) -> VolumeRecords:
 
 
 def runs_with_volume_moves(runs: Sequence[Run]) -> Iterator[Run]:
-    """The runs without which the records would say something else: those that last took a workload to or from each cluster."""
+    """The runs without which the records would say something else: those that last took a workload to or from each
+    cluster.
+    """
     latest: dict[tuple[object, ...], Run] = {}
     for run in runs:
         for _, move in volume_moves(run):
@@ -84,7 +86,8 @@ def _after_move(
 def downtime_s(run: Run, part: ApplicationPlan, move: VolumeMove) -> float | None:
     """Seconds from the workload's stop until it was ready in the target, and DNS had changed.
 
-    None if the run has not stopped it, or has not come that far. Resolvers may keep the old answer for its TTL beyond this.
+    None if the run has not stopped it, or has not come that far. Resolvers may keep the old answer for its TTL beyond
+    this.
     """
     stops = _sent(run, move.workload, move.source, starts=False)
     stopped_at = run.steps[stops[0].id].intended_at if stops else None

@@ -324,11 +324,11 @@ def unfinished_applications(run: Run) -> frozenset[ApplicationName]:
 def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
     """The steps that an aborted run still completes to reach a safe point.
 
-    Changes that were sent are read back. An application whose records changed in one zone changes in its other zones too, unless
-    another run supersedes it. A single writer that was stopped is started where the plan says, or else where it ran. An object that
-    was deleted to be replaced is created again, with its replicas. A database whose writer was demoted gets one again, and
-    a CronJob that was suspended is resumed. Clients follow restored volumes. Of an application's own steps, a running Job
-    ends, and the cleanups run.
+    Changes that were sent are read back. An application whose records changed in one zone changes in its other zones
+    too, unless another run supersedes it. A single writer that was stopped is started where the plan says, or else
+    where it ran. An object that was deleted to be replaced is created again, with its replicas. A database whose writer
+    was demoted gets one again, and a CronJob that was suspended is resumed. Clients follow restored volumes. Of an
+    application's own steps, a running Job ends, and the cleanups run.
     """
     begun = {
         step.id

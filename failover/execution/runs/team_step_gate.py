@@ -1,8 +1,9 @@
 """The rules by which an application's own steps differ from the other steps of a run.
 
-A failed step usually fails all that need it. A team step *holds* them instead, until a person retries, skips or confirms it, or
-aborts the run. With `onFailure: continue` it counts as done. A cleanup (`always`) runs even though steps before it did not.
-A volume Job holds nothing: its failure fails the move, so that the stopped workload starts again. `stopping` means that the run was aborted.
+A failed step usually fails all that need it. A team step *holds* them instead, until a person retries, skips or
+confirms it, or aborts the run. With `onFailure: continue` it counts as done. A cleanup (`always`) runs even though
+steps before it did not. A volume Job holds nothing: its failure fails the move, so that the stopped workload starts
+again. `stopping` means that the run was aborted.
 """
 
 from collections.abc import Iterator

@@ -29,7 +29,9 @@ def newest_job_of(cron_job: RawObject, jobs: Iterable[RawObject]) -> RawObject |
 
 
 def running_jobs(jobs: Iterable[RawObject], step_name: str) -> tuple[str, ...]:
-    """The names of a step's Jobs that have not ended. A name is the step's, which may be cut short, a key and an attempt."""
+    """The names of a step's Jobs that have not ended. A name is the step's, which may be cut short, a key and an
+    attempt.
+    """
     name_prefix = job_name_of(step_name, "0" * 10, 1).rsplit("-", 2)[0]
     own = (job for job in jobs if STEP_JOB_LABEL in (job["metadata"].get("labels") or {}))
     names = (job["metadata"]["name"] for job in own if not has_ended(job))

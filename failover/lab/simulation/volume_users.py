@@ -15,7 +15,9 @@ BACKUP_EVERY_S, REPORT_EVERY_S = 20, 10
 LOOKS_EVERY_S = (5.0, 30.0)
 EVACUATES_AFTER_S = 15.0
 FLAG_SHARE = 0.6
-"""How often the person adds `--accept-loss`, and how often `--discard`. Otherwise the controller must refuse what needs it."""
+"""How often the person adds `--accept-loss`, and how often `--discard`. Otherwise the controller must refuse what needs
+it.
+"""
 
 
 def published(world: SimulatedWorld) -> list[ClusterName]:

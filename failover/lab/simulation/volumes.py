@@ -1,6 +1,7 @@
 """The volume of `shop` in a simulated fleet: what clients have written, where it is, and what people have typed.
 
-`WEB` is a single writer with `volumes: restored`, as in docs/guides/volumes.md. Its Jobs are those of `InMemoryVolumes`.
+`WEB` is a single writer with `volumes: restored`, as in docs/guides/volumes.md. Its Jobs are those of
+`InMemoryVolumes`.
 """
 
 from collections.abc import Mapping
@@ -86,7 +87,8 @@ class SimVolumes(InMemoryVolumes):
         self.typed: list[TypedCommand] = []
         self.schedules_run = True
         self.trouble = AttributeOverrides()
-        """Sets `flaws` and `schedules_run`. Unlike the world's overrides, these excuse no inaction of the controller."""
+        """Sets `flaws` and `schedules_run`. Unlike the world's overrides, these excuse no inaction of the controller.
+        """
         for name, cluster in self._clusters.items():
             cluster.step_jobs.is_dead = partial(dead.has, name)
         self.install(Random(f"copying/{seed}").choice((2.0, 6.0, 20.0)))  # noqa: S311 - reproducible, not secret

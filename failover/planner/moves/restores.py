@@ -1,4 +1,5 @@
-"""Puts a backup and a restore in front of each start of a workload with `volumes: restored` in a cluster that lacks its data.
+"""Puts a backup and a restore in front of each start of a workload with `volumes: restored` in a cluster that lacks its
+data.
 
     stop in the source -> its pods are gone -> backup -> restore in the target -> start
 

@@ -75,7 +75,9 @@ def describe_loss(fleet: FleetView, workload: Workload) -> str:
 
 
 def lacks_backup(fleet: FleetView, workload: Workload, cluster: ClusterName) -> bool:
-    """Whether the workload needs a restore, and the cluster is a worse choice: it has no backup to restore, or has old data."""
+    """Whether the workload needs a restore, and the cluster is a worse choice: it has no backup to restore, or has old
+    data.
+    """
     data = fleet.snapshot.volumes.get(workload.ref)
     if data is None or cluster == data.holder:
         return False

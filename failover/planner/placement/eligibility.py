@@ -139,7 +139,8 @@ def drained_since_loss(fleet: FleetView, application: Application) -> set[Cluste
 def last_resorts(fleet: FleetView, application: Application) -> dict[ClusterName, str]:
     """The clusters that get the application's replicas and clients last, each with the cause.
 
-    They fail its check, have one of its steps pending, have old data, or are standby clusters whose certificate does not cover its DNS name.
+    They fail its check, have one of its steps pending, have old data, or are standby clusters whose certificate does
+    not cover its DNS name.
     """
     uncovered, ledger = fleet.snapshot.uncovered_names, fleet.snapshot.step_ledgers.get(application.name)
     owing = {

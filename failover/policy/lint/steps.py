@@ -1,7 +1,9 @@
-"""Checks an Application's `steps`, and its workloads' `recovery`, against the rest of the policy. `step_document.py` checks each step alone.
+"""Checks an Application's `steps`, and its workloads' `recovery`, against the rest of the policy. `step_document.py`
+checks each step alone.
 
-Clients must not overtake a step that has to precede them. Failovers, drains and failbacks wait for such a step. Suspensions,
-rebalancing and a provider's health checks do not: it is an error if they are certain to act first, and a warning if they may.
+Clients must not overtake a step that has to precede them. Failovers, drains and failbacks wait for such a step.
+Suspensions, rebalancing and a provider's health checks do not: it is an error if they are certain to act first, and a
+warning if they may.
 """
 
 from collections.abc import Iterator, Sequence

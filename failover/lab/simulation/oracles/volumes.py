@@ -1,4 +1,5 @@
-"""Checks a workload with `volumes: restored` (I69, I70) against the records on the simulated volumes, and what people have typed.
+"""Checks a workload with `volumes: restored` (I69, I70) against the records on the simulated volumes, and what people
+have typed.
 
 The journal tells only to which run a change belongs, and which recovery point its plan has shown to the person.
 """
