@@ -71,7 +71,7 @@ class RecoveryPoint:
 
 @value_type
 class VolumeState:
-    """One workload's data. `holder` is None if the workload runs nowhere or in several clusters, and no run says more."""
+    """One workload's data. `holder` is None unless a run names it, or the workload runs in one cluster."""
 
     holder: ClusterName | None
     running: frozenset[ClusterName] = frozenset()

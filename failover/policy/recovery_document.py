@@ -41,7 +41,8 @@ class RecoveryDocument(Document):
     )
     check: TemplateName | None = Field(
         None,
-        description="A suspended CronJob that restores a backup and checks it. A standby drill gives it scratch volumes.",
+        description="A suspended CronJob that restores a backup and checks it. "
+        "A standby drill gives it scratch volumes.",
     )
     timeout: Annotated[Duration, AfterValidator(_at_least_a_second)] = Field(
         1800.0,

@@ -10,7 +10,7 @@ from failover.model.policy import Application
 
 
 def stops_or_starts(context: Context, application: Application) -> bool:
-    """Whether such a run is under way, or has ended so recently that the application's probes have not recovered yet."""
+    """Whether such a run is under way, or has ended so recently that the probes have not recovered yet."""
     run = _deploy_with_zero_replicas(context, application) or _planned_volume_move(context, application)
     if run is None or run.closed_at is None:
         return run is not None
@@ -27,13 +27,13 @@ def stops_or_starts(context: Context, application: Application) -> bool:
 
 
 def is_down_for_volumes(context: Context, application: Application) -> bool:
-    """Whether a drain or failback has stopped the application to copy its volumes, and has not yet moved its clients."""
+    """Whether a drain or failback has stopped the application to copy its volumes, and DNS is unchanged."""
     run = _planned_volume_move(context, application)
     return run is not None and run.closed_at is None and not has_changed_dns(run, application.name)
 
 
 def _planned_volume_move(context: Context, application: Application) -> Run | None:
-    """The application's latest run, if that has stopped a workload that its clients need. A halted run needs a person."""
+    """The application's latest run, if that has stopped a workload that its clients need, and is not halted."""
     runs = reversed(context.history.runs) if application.restored_workloads else ()
     run = next((run for run in runs if application.name in run.applications), None)
     if run is None or run.plan.answers_loss or run.state is RunState.HALTED or is_superseded(run):

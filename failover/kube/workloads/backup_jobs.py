@@ -18,7 +18,7 @@ def has_ended(job: RawObject) -> bool:
 
 
 def newest_job_of(cron_job: RawObject, jobs: Iterable[RawObject]) -> RawObject | None:
-    """The CronJob's newest Job that has ended, or else its newest. `kubectl create job --from` also makes it the owner."""
+    """The CronJob's newest Job that has ended, or else its newest. That may come from `kubectl create job`."""
     uid = cron_job["metadata"]["uid"]
     own = [
         job

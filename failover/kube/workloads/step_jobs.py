@@ -86,7 +86,9 @@ class StepJobs:
     async def _real_claim(self, namespace: str, name: str) -> RawObject:
         claim = await self._find(f"{_claims_path(namespace)}/{name}")
         if claim is None:
-            sentence = f"{self._target}: claim {namespace}/{plain(name)} does not exist, so nothing could be restored to it"
+            sentence = (
+                f"{self._target}: claim {namespace}/{plain(name)} does not exist, so a restore would fail"
+            )
             raise Rejected(sentence, target=self._target)
         return claim
 

@@ -148,8 +148,9 @@ def _refusal(
         job = report.restoring[0]
         return Refusal(
             code=RESTORE_RUNS,
-            sentence=f"Job {job} may still write to the volumes of {ref} in {target}. Wait for its end, or stop it there "
-            f"with `kubectl -n {template.namespace} delete job {job} --cascade=foreground`",
+            sentence=f"Job {job} may still write to the volumes of {ref} in {target}. "
+            "Wait for its end, or stop it there with "
+            f"`kubectl -n {template.namespace} delete job {job} --cascade=foreground`",
         )
     if move.transfer is VolumeTransfer.REPORTED_BACKUP and move.backup is None:
         why = data.recovery_point(target, fleet.snapshot.now.wall).problem

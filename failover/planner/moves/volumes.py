@@ -51,8 +51,8 @@ def loss_refusal(fleet: FleetView, application: Application, workload: Workload)
     """Says what `--accept-loss` would cost."""
     holder = fleet.snapshot.volumes[workload.ref].holder
     sentence = (
-        f"{holder} cannot back up {workload.ref} now, so it moves only with `failover evacuate {holder} --accept-loss`: "
-        f"{describe_loss(fleet, workload)}"
+        f"{holder} cannot back up {workload.ref} now, so it moves only with "
+        f"`failover evacuate {holder} --accept-loss`: {describe_loss(fleet, workload)}"
     )
     return Refusal(code=ACCEPT_LOSS, sentence=sentence, application=application.name)
 

@@ -94,8 +94,9 @@ def _check_recoveries(item: Parsed, known: KnownNames, prepared: set[str]) -> It
         findings = [finding for template in templates for finding in _namespace_findings(template.namespace)]
         if not spec.dns or any(any(_provider_moves(name, known, prepared)) for name in spec.dns):
             sentence = (
-                "a lost cluster returns with its old data and passes health checks, so a load balancer or DNS provider may "
-                "send it clients: let only failover publish the application, or disable that cluster there after a loss"
+                "a lost cluster returns with its old data and passes health checks, so a load balancer or DNS "
+                "provider may send it clients: let only failover publish the application, or "
+                "disable that cluster there after a loss"
             )
             findings.append((sentence, True))
         for sentence, warning in dict.fromkeys(findings):
