@@ -158,45 +158,6 @@ def test_a_drain_whose_leader_is_killed_and_its_failback_lose_nothing(wikis: lis
     assert [page for page in fleet.pages(began) if "wiki" in page.title or "notes" in page.title] == []
 
 
-def test_a_wrong_path_and_an_empty_repository_never_yield_a_running_wiki(wikis: list[Wiki]) -> None:
-    wiki, notes = wikis
-    fleet, east, west, began = wiki.fleet, wiki.east, wiki.west, time.time()
-    old_files, lacking = [each.files(west) for each in wikis], [each.lacking_in(east) for each in wikis]
-    notes.create_repository("empty")
-
-    def misdirect(cron_job: str) -> ExitStack:
-        changes = ExitStack()
-        for each, path in ((wiki, "wrong"), (notes, "empty")):
-            variable = {"name": "RESTIC_REPOSITORY", "value": repository(path)}
-            changes.enter_context(each.changed(west, cron_job, "containers/0/env/-", variable))
-        return changes
-
-    # Only the restore is misdirected, so nothing warns before the writers have stopped.
-    wait_until_allowed(fleet, DRAIN)
-    with misdirect("restore"):
-        said = " ".join(type_and_show(fleet, DRAIN, PARTIAL).split())
-    assert "repository does not exist" in said
-    assert "no complete backup" in said
-    failed_at = time.time()
-
-    with misdirect("report-backups"):
-        for each in wikis:
-            each.wait_for_writes(east, failed_at)
-            print(f"The failed drain paused {each.name} for {each.wait_for_writes(east, began):.0f} s.")
-        fleet.wait_for("both problems", lambda: all(each.status_in(west).get("problem") for each in wikis))
-        print(fleet.laptop.type("failover status"))
-        late = [entry for entry in fleet.status()["conditions"] if entry["code"] == "backup-late"]
-        assert all(each.name in json.dumps(late) for each in wikis)
-        refused_at = time.time()
-        type_and_show(fleet, DRAIN, REFUSED)
-    for each in wikis:
-        assert_runs_only_in(each, east, west)
-        assert each.jobs(east, "backup", refused_at) == []
-        assert regions_in_order(each, began) == ["east"]
-    assert [each.files(west) for each in wikis] == old_files
-    assert [each.lacking_in(east) for each in wikis] == lacking
-
-
 def accept_loss_as_offered(wiki: Wiki, lost_at: float) -> None:
     fleet, west = wiki.fleet, wiki.west
     sentence, command = offered(fleet, f"--application {wiki.name} --accept-loss")
@@ -268,3 +229,43 @@ def test_the_loss_of_east_its_return_with_old_data_and_the_failback(wikis: list[
         assert_runs_only_in(wiki, east, west)
         assert wiki.lacking_in(east) == known
         assert regions_in_order(wiki, lost_at) == ["west", "east"]
+
+
+def test_a_wrong_path_and_an_empty_repository_never_yield_a_running_wiki(wikis: list[Wiki]) -> None:
+    """It comes last, because the failed drain leaves a page open."""
+    wiki, notes = wikis
+    fleet, east, west, began = wiki.fleet, wiki.east, wiki.west, time.time()
+    old_files, lacking = [each.files(west) for each in wikis], [each.lacking_in(east) for each in wikis]
+    notes.create_repository("empty")
+
+    def misdirect(cron_job: str) -> ExitStack:
+        changes = ExitStack()
+        for each, path in ((wiki, "wrong"), (notes, "empty")):
+            variable = {"name": "RESTIC_REPOSITORY", "value": repository(path)}
+            changes.enter_context(each.changed(west, cron_job, "containers/0/env/-", variable))
+        return changes
+
+    # Only the restore is misdirected, so nothing warns before the writers have stopped.
+    wait_until_allowed(fleet, DRAIN)
+    with misdirect("restore"):
+        said = " ".join(type_and_show(fleet, DRAIN, PARTIAL).split())
+    assert "repository does not exist" in said
+    assert "no complete backup" in said
+    failed_at = time.time()
+
+    with misdirect("report-backups"):
+        for each in wikis:
+            each.wait_for_writes(east, failed_at)
+            print(f"The failed drain paused {each.name} for {each.wait_for_writes(east, began):.0f} s.")
+        fleet.wait_for("both problems", lambda: all(each.status_in(west).get("problem") for each in wikis))
+        print(fleet.laptop.type("failover status"))
+        late = [entry for entry in fleet.status()["conditions"] if entry["code"] == "backup-late"]
+        assert all(each.name in json.dumps(late) for each in wikis)
+        refused_at = time.time()
+        type_and_show(fleet, DRAIN, REFUSED)
+    for each in wikis:
+        assert_runs_only_in(each, east, west)
+        assert each.jobs(east, "backup", refused_at) == []
+        assert regions_in_order(each, began) == ["east"]
+    assert [each.files(west) for each in wikis] == old_files
+    assert [each.lacking_in(east) for each in wikis] == lacking
