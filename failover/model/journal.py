@@ -26,7 +26,7 @@ from failover.model.replication import Handover
 from failover.model.steps import Phase
 from failover.model.team_steps import StepDecision, StepResult
 from failover.model.values import value_type
-from failover.model.volume_backups import Backup
+from failover.model.volume_backups import VolumeBackup
 
 
 class RunState(StrEnum):
@@ -152,7 +152,7 @@ class StepDone:
     handover: Handover | None = later(None)
     """What a demoted database primary hands to its successor. It is journaled because the demoted member may forget it."""
     team_result: StepResult | None = later(None)
-    backup: Backup | None = later(None)
+    backup: VolumeBackup | None = later(None)
     """What a volume Job has made or restored."""
 
 
@@ -402,7 +402,7 @@ class StepProgress:
     collided: bool = later(False)
     """In some attempt, another client changed the object between failover's read and its write."""
     team_result: StepResult | None = later(None)
-    backup: Backup | None = later(None)
+    backup: VolumeBackup | None = later(None)
     decisions: tuple[str, ...] = later(())
     """For an application's own step: its earlier failures, and what people decided, a sentence each."""
 

@@ -11,7 +11,7 @@ from failover.model.codec import digest, later
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.phase import Phase
 from failover.model.values import replace, value_type
-from failover.model.volume_backups import Backup
+from failover.model.volume_backups import VolumeBackup
 
 JOB_TIMEOUT_S = 300.0
 JOB_NAME_MAX = 63
@@ -165,7 +165,7 @@ class TeamStep:
     """How often the step has begun again because a cleanup had undone it."""
     job_was_sent: bool = later(False)
     """An earlier run created this attempt's Job, or may have. It is read, and never created again."""
-    backup: Backup | None = later(None)
+    backup: VolumeBackup | None = later(None)
     """What a restore or check reads. None if a backup step among its `needs` makes that."""
     needs: tuple[StepId, ...] = ()
     reason: str = ""

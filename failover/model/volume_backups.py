@@ -21,7 +21,7 @@ CLOCK_SKEW_S = 10.0
 
 
 @value_type
-class Backup:
+class VolumeBackup:
     """`cluster` made it. It holds every file that was written there before `recovery_point`."""
 
     cluster: ClusterName
@@ -40,7 +40,7 @@ class BackupReport:
     ended.
     """
 
-    backups: tuple[Backup, ...] = ()
+    backups: tuple[VolumeBackup, ...] = ()
     problem: str = ""
     unread: str = ""
     restoring: tuple[str, ...] = ()
@@ -55,12 +55,12 @@ class BackupReport:
 UNREAD_REPORT = BackupReport(unread="its report has not been read yet")
 
 
-def backups_in(output: str) -> tuple[Backup, ...]:
+def backups_in(output: str) -> tuple[VolumeBackup, ...]:
     """The backups that a Job has listed. Raises ValueError, with a clause that says what is wrong."""
     return tuple(map(_backup_from, _objects_in(output)))
 
 
-def backup_made(output: str, cluster: ClusterName, not_before: datetime) -> Backup:
+def backup_made(output: str, cluster: ClusterName, not_before: datetime) -> VolumeBackup:
     """The backup that a backup Job says it has made. Raises ValueError if it may lack the last writes."""
     listed = backups_in(output)
     if len(listed) != 1:
@@ -73,7 +73,7 @@ def backup_made(output: str, cluster: ClusterName, not_before: datetime) -> Back
     return backup
 
 
-def bytes_restored(output: str, wanted: Backup) -> int:
+def bytes_restored(output: str, wanted: VolumeBackup) -> int:
     """The size that a restore Job says it has restored. Raises ValueError unless that is `wanted`, and is not empty."""
     answers = [answer for answer in _objects_in(output) if "id" in answer]
     if not answers:
@@ -103,7 +103,7 @@ def _objects_in(output: str) -> Iterator[dict[str, Any]]:
             yield from filter(None, [parsed])
 
 
-def _backup_from(answer: dict[str, Any]) -> Backup:
+def _backup_from(answer: dict[str, Any]) -> VolumeBackup:
     for key in ("cluster", "id"):
         if not isinstance(answer.get(key), str) or not ID_PATTERN.fullmatch(answer[key]):
             raise ValueError(
@@ -117,7 +117,7 @@ def _backup_from(answer: dict[str, Any]) -> Backup:
         point = None
     if point is None:
         raise ValueError(f"its `recoveryPoint` is {_shown(written)}, not a time such as 2027-01-05T12:00:00Z")
-    return Backup(
+    return VolumeBackup(
         cluster=ClusterName(answer["cluster"]), id=answer["id"], recovery_point=point.replace(microsecond=0)
     )
 

@@ -16,7 +16,7 @@ from failover.model.ids import ClusterName, RunId
 from failover.model.policy import WorkloadRef
 from failover.model.text import join_abbreviated
 from failover.model.values import value_type
-from failover.model.volume_backups import CLOCK_SKEW_S, UNREAD_REPORT, Backup, BackupReport
+from failover.model.volume_backups import CLOCK_SKEW_S, UNREAD_REPORT, BackupReport, VolumeBackup
 
 
 class VolumeTransfer(StrEnum):
@@ -38,7 +38,7 @@ class VolumeMove:
     source: ClusterName
     target: ClusterName
     transfer: VolumeTransfer
-    backup: Backup | None = None
+    backup: VolumeBackup | None = None
     discards: bool = False
 
 
@@ -54,7 +54,7 @@ class VolumeRecord:
     run: RunId
     holder: ClusterName
     since: datetime | None = None
-    restored: Backup | None = None
+    restored: VolumeBackup | None = None
     old_data: frozenset[ClusterName] = frozenset()
     downtime_s: float | None = None
     stopped_replicas: int = 0
@@ -64,7 +64,7 @@ class VolumeRecord:
 class RecoveryPoint:
     """The backup that a standby would restore, or why there is none. `is_unknown`: the standby could not be asked."""
 
-    backup: Backup | None = None
+    backup: VolumeBackup | None = None
     problem: str = ""
     is_unknown: bool = False
 
@@ -114,7 +114,7 @@ class VolumeState:
             )
         return RecoveryPoint(backup=newest)
 
-    def _is_current(self, backup: Backup) -> bool:
+    def _is_current(self, backup: VolumeBackup) -> bool:
         record = self.record
         if record is None or record.since is None:
             return backup.cluster == self.holder

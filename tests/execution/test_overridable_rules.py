@@ -18,7 +18,7 @@ FIRM = {
     *("own-names", "unknown-endpoint", "never-empty", "suspended"),
     *("order", "absolute", "stale-plan", "off-plan", "hypothetical"),
     *("halted", "aborted", "no-evidence", "absence", "due-elsewhere"),
-    *("one-writer", "discard", "steps-first"),
+    *("one-writer", "discard", "accept-loss", "no-backup", "restore-runs", "old-data", "steps-first"),
 }
 """Who leads, what is not ours, what makes a change exact, and what keeps a store's data. A step is passed by `step skip`."""
 

@@ -25,6 +25,7 @@ from tests.support.fake_fleet import FakeFleet
 from tests.support.manifests import a_site
 from tests.support.policies import policy
 from tests.team_steps.stage import LOCK
+from tests.volumes.stage import with_volumes
 
 KNOWN = set((Path(__file__).parent / "before-incidents/journal-fields.txt").read_text().split())
 ADVICE = {"ApplicationPlan.unknown_capacity", "ObjectRow.replaceable", "Refusal.to_replace"}
@@ -44,6 +45,8 @@ OF_STEPS = (
     *("Run.", "StepProgress.", "PhaseTime."),  # the value of `carried`
 )
 """The beginnings of the fields that only an application's own steps put into the journal."""
+OF_VOLUMES = ("ApplicationPlan.volumes", "VolumeMove.", "VolumeBackup.", "StepDone.backup")
+"""Likewise for a workload's `recovery`."""
 
 
 def add_standby(fleet: FakeFleet, *, upgraded: bool) -> None:
@@ -59,16 +62,19 @@ async def journaled_advice(fleet: FakeFleet) -> set[str]:
 
 
 def test_every_new_field_is_kept_from_an_older_standby() -> None:
-    new = {field for field in journal_fields() - KNOWN if not field.startswith(OF_STEPS)}
+    new = {field for field in journal_fields() - KNOWN if not field.startswith((*OF_STEPS, *OF_VOLUMES))}
     assert new == ADVICE | OF_STANDBY_DRILLS | OF_EDITS | OF_LEFT_OUT_APPLICATIONS
 
 
-def test_a_policy_with_steps_waits_for_the_upgrade() -> None:
+@pytest.mark.parametrize("field", ["steps", "recovery"])
+def test_a_policy_with_steps_or_a_recovery_waits_for_the_upgrade(field: str) -> None:
     async def story() -> None:
         fleet = await a_healthy_fleet()
-        with_step = policy(applications=(replace(policy().applications[0], steps=(LOCK,)),))
+        shop, recovery = policy().applications[0], with_volumes().applications[0].workloads[0].recovery
+        restored = replace(shop, workloads=(replace(shop.workloads[0], recovery=recovery),))
+        with_step = policy(applications=(replace(shop, steps=(LOCK,)) if field == "steps" else restored,))
         add_standby(fleet, upgraded=False)
-        with pytest.raises(UsageError, match="upgrade standby"):
+        with pytest.raises(UsageError, match=f"upgrade standby.*`{field}`"):
             await send(fleet, api.POLICY_CHECK, with_step)
         add_standby(fleet, upgraded=True)
         await send(fleet, api.POLICY_CHECK, with_step)

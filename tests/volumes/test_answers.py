@@ -5,12 +5,12 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from failover.model.ids import ClusterName, RunId
-from failover.model.volume_backups import Backup, BackupReport, backup_made, backups_in, bytes_restored
+from failover.model.volume_backups import BackupReport, VolumeBackup, backup_made, backups_in, bytes_restored
 from failover.model.volumes import VolumeRecord, VolumeState, locate_data
 
 EAST, WEST = ClusterName("east"), ClusterName("west")
 NOON = datetime(2027, 1, 5, 12, tzinfo=UTC)
-BACKUP = Backup(cluster=EAST, id="4f2a", recovery_point=NOON)
+BACKUP = VolumeBackup(cluster=EAST, id="4f2a", recovery_point=NOON)
 ANSWER = '{"cluster":"east","id":"4f2a","recoveryPoint":"2027-01-05T12:00:00Z"}'
 
 

@@ -37,7 +37,7 @@ from failover.model.team_steps import (
     VolumeJob,
 )
 from failover.model.text import short_duration
-from failover.model.volume_backups import Backup, backup_made, bytes_restored
+from failover.model.volume_backups import VolumeBackup, backup_made, bytes_restored
 
 Reading = TypeVar("Reading")
 
@@ -238,7 +238,7 @@ class TeamStepJobs:
         return "aborted" if is_stopping(run) else "failed"
 
 
-def _backup_to_read(run: Run, step: TeamStep) -> Backup | None:
+def _backup_to_read(run: Run, step: TeamStep) -> VolumeBackup | None:
     """The backup of a restore or check: the one in the plan, or the one that its move has just made."""
     if step.backup or step.in_source or not step.definition.volume_job:
         return step.backup

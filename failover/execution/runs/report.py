@@ -37,7 +37,7 @@ from failover.model.step_rows import StepRow
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.text import join_abbreviated, short_duration
 from failover.model.values import value_type
-from failover.model.volume_backups import Backup
+from failover.model.volume_backups import VolumeBackup
 from failover.model.volumes import VolumeMove
 
 
@@ -86,7 +86,7 @@ class RestoredVolumes:
 
     workload: str
     target: str
-    backup: Backup | None
+    backup: VolumeBackup | None
     downtime_s: float | None
     lost_s: float | None
     sentence: str
