@@ -1,4 +1,4 @@
-"""VolumeBackup reports and scratch volumes at a real API server. tests/recipes reads real answers."""
+"""Backup reports and scratch volumes at a real API server. tests/recipes reads real answers."""
 
 import asyncio
 from dataclasses import replace
