@@ -80,6 +80,8 @@ class VolumeState:
     reports: Mapping[ClusterName, BackupReport] = field(default_factory=dict)
     restore_s: float | None = None
     """How long the latest restore took, in a move or a drill."""
+    unread: tuple[ClusterName, ...] = ()
+    """The clusters in which the workload was never read."""
     claims: tuple[str, ...] = ()
     """The workload's claims in the holder."""
 
@@ -99,6 +101,9 @@ class VolumeState:
         report = self.report_of(standby)
         if report.unread or report.problem:
             return RecoveryPoint(problem=report.unread or report.problem, is_unknown=bool(report.unread))
+        if self.holder is None and self.unread:
+            why = f"the workload has not been read in {join_abbreviated(self.unread)}"
+            return RecoveryPoint(problem=why, is_unknown=True)
         if self.holder is None:
             where = f"runs in {join_abbreviated(sorted(self.running))}" if self.running else "runs nowhere"
             return RecoveryPoint(

@@ -284,7 +284,7 @@ def _step_consequences(change: _TwoPolicies) -> Iterator[Consequence]:
                 code="step-needs-permissions",
                 subject=name,
                 cause=f"application/{name}",
-                sentence=f"the steps of application {name} need new permissions in {join_abbreviated(lacking)}: unless "
+                sentence=f"the Jobs of application {name} need new permissions in {join_abbreviated(lacking)}: unless "
                 "that is done already, a cluster administrator runs `failover join CONTEXT` again "
                 "for each of these clusters",
             )

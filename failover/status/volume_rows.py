@@ -11,7 +11,7 @@ HEADINGS = ("WORKLOAD", "CLUSTER", "ROLE", "SAFE UNTIL", "RPO", "PROBLEM")
 
 
 class VolumePlace(TypedDict):
-    """A workload's volumes in one cluster. `role` is `writer`, `standby` or `old-data`.
+    """A workload's volumes in one cluster. `role` is `writer`, `standby`, `old-data` or `unknown`.
 
     `backup`: the id of the backup that it would restore, which has every write before `safe_until`.
     `problem`: why it has none. `unknown`: its report could not be read, so it may have one.

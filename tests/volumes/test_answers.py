@@ -91,3 +91,9 @@ def test_claims_that_the_restore_does_not_mount_are_named() -> None:
     data = VolumeState(holder=EAST, reports=reports, claims=("data-0", "data-1"))
     assert "leaves out data-1," in data.unrestored_claims(WEST)
     assert data.unrestored_claims(EAST) == ""
+
+
+def test_a_workload_that_was_not_read_is_not_said_to_run_nowhere() -> None:
+    data = VolumeState(holder=None, reports={WEST: BackupReport(backups=(BACKUP,))}, unread=(EAST,))
+    point = data.recovery_point(WEST, NOON)
+    assert (point.is_unknown, point.problem) == (True, "the workload has not been read in east")

@@ -81,6 +81,10 @@ class BackupReports:
         except TargetError as error:
             return BackupReport(unread=str(error).removeprefix(f"{cluster}: "))
 
+    def _has_read(self, cluster: ClusterName, workload: WorkloadRef) -> bool:
+        inventory = self._observed.inventories.get(cluster)
+        return inventory is not None and inventory.workload(workload) is not None
+
     def states(
         self, policy: Policy, records: VolumeRecords, measured_s: Mapping[tuple[str, str], float]
     ) -> VolumeStates:
@@ -105,6 +109,7 @@ class BackupReports:
                     data,
                     claims=_claims_of(holding.workload(ref) if holding else None),
                     reports=reports,
+                    unread=tuple(name for name in clusters if not self._has_read(name, ref)),
                     restore_s=measured_s.get((application.name, workload.recovery.restore.name)),
                 )
         return states

@@ -141,9 +141,10 @@ def _by_reason(late: dict[ClusterName, str]) -> str:
 
 
 def _place(cluster: ClusterName, data: VolumeState, point: RecoveryPoint) -> VolumePlace:
+    role = WRITER if cluster == data.holder else OLD_DATA if cluster in data.old_data else STANDBY
     return {
         "cluster": cluster,
-        "role": WRITER if cluster == data.holder else OLD_DATA if cluster in data.old_data else STANDBY,
+        "role": role if data.holder else "unknown",
         "safe_until": to_plain(point.backup.recovery_point) if point.backup else None,
         "backup": point.backup.id if point.backup else None,
         "problem": point.problem,
