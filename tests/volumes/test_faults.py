@@ -2,8 +2,11 @@
 
 import pytest
 
+from failover.lab.fakes.step_jobs import InMemoryStepJobs
 from failover.lab.fakes.volumes import Flaw
+from failover.model.errors import Refused
 from failover.model.journal import RunState
+from failover.model.values import replace
 from tests.support.database_fleet import NORTH, SOUTH, WEST
 from tests.volumes.stage import AFTER_LOSS, VolumeFleet, play
 
@@ -96,5 +99,25 @@ def test_after_two_losses_the_failbacks_leave_the_workload_at_home_and_stop_the_
             assert (await fleet.finish("failback", domain)).state is RunState.DONE
             assert fleet.published() == [NORTH]
         assert fleet.running() == fleet.published() == [NORTH]
+
+    play(story)
+
+
+def test_a_claim_that_the_restore_leaves_out_warns_and_stops_a_drain(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        report, state = InMemoryStepJobs.backup_report, fleet.clusters[NORTH].state
+        monkeypatch.setattr(
+            InMemoryStepJobs,
+            "backup_report",
+            lambda *given: replace(report(*given), restored_claims=("data",)),
+        )
+        monkeypatch.setattr(
+            fleet.clusters[NORTH], "state", lambda ref: replace(state(ref), claims=("data", "new"))
+        )
+        await fleet.until(lambda: "backup-late" in fleet.conditions(), seconds=200, step=5)
+        assert "leaves out new" in fleet.conditions()["backup-late"].sentence
+        with pytest.raises(Refused, match=r"backup-unproven.*leaves out new"):
+            await fleet.begin("drain")
+        assert fleet.running() == [NORTH]
 
     play(story)

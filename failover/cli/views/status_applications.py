@@ -124,7 +124,8 @@ def _look(
     ]
     if len(numbers) > CAUSES_MAX:
         numbers[CAUSES_MAX - 1 :] = ["…"]
-    state = "stopped" if item.get("stopped") and not is_failing(item) else service_of(item)
+    is_stopped = item.get("stopped") and not 0 < item["wanted"] <= item["ready"]
+    state = "stopped" if is_stopped and not is_failing(item) else service_of(item)
     if item["name"] in unwritable and state in (ServiceState.SERVING, ServiceState.UNVERIFIED):
         state = "no writes"
     return _ApplicationLook(state, ",".join(numbers), item["ready"] >= item["wanted"], cells)

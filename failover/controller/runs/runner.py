@@ -174,7 +174,7 @@ class Runner:
         if plan is None:
             return False
         names = ", ".join(sorted({str(step.workload) for step in plan.steps if is_writer_restart(step)}))
-        reason = f"workload {names} cannot start elsewhere, so it is restarted in its original cluster"
+        reason = f"workload {names} was not started elsewhere, so it is restarted in its original cluster"
         await self._context.append([(run.id, RunWidened(plan=plan, reason=reason))])
         self._context.notice("run.widened", f"run {run.id}: {reason}", about=run.id, run=run.id)
         return True

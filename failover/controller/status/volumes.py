@@ -92,7 +92,11 @@ class VolumeRows:
         self, workload: WorkloadRef, data: VolumeState, points: dict[ClusterName, RecoveryPoint], rpo_s: float
     ) -> LateBackups | None:
         now, spell = self._context.now(), self._spells.get(workload)
-        late = {name: why for name, point in points.items() if (why := _why_late(point, rpo_s, now.wall))}
+        late = {
+            name: why
+            for name, point in points.items()
+            if (why := _why_late(point, rpo_s, now.wall) or data.unrestored_claims(name))
+        }
         # A new leader goes on with its predecessor's warning.
         confirm_s = CONFIRM_S if workload in self._judged else 0.0
         self._judged.add(workload)

@@ -160,8 +160,9 @@ def _refusal(
     if move.discards and not fleet.request.discards:
         sentence = f"{old_data_sentence(ref, target)}. Save the files that you need, then add --discard"
         return Refusal(code=DISCARD, sentence=sentence)
-    if move.transfer is VolumeTransfer.LAST_BACKUP and not report.backups:
-        why = report.unread or report.problem or "its report lists no backup"
+    why = "" if report.backups else report.unread or report.problem or "its report lists no backup"
+    why = why or data.unrestored_claims(target)
+    if move.transfer is VolumeTransfer.LAST_BACKUP and why:
         unproven = Refusal(
             code=BACKUP_UNPROVEN,
             sentence=f"{ref} is not stopped, because {target} may be unable to restore it: {why}",
@@ -271,6 +272,7 @@ def _notes(fleet: FleetView, workload: Workload, data: VolumeState, move: Volume
                 f"{move.source} answers, so without --accept-loss a last backup would keep all writes"
             )
         return notes
+    keeps = "keeps its other claims" if data.unrestored_claims(move.target) else "loses no write"
     if last_downtime_s is not None:
         estimate = f"its last move took {short_duration(last_downtime_s)}"
     else:
@@ -280,5 +282,5 @@ def _notes(fleet: FleetView, workload: Workload, data: VolumeState, move: Volume
         )
     return [
         *notes,
-        f"{ref} loses no write, but is down while it is backed up, restored and started (downtime: {estimate})",
+        f"{ref} {keeps}, but is down while it is backed up, restored and started (downtime: {estimate})",
     ]
