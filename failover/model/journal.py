@@ -153,7 +153,7 @@ class StepDone:
     """What a demoted database primary hands to its successor. It is journaled because the demoted member may forget it."""
     team_result: StepResult | None = later(None)
     backup: VolumeBackup | None = later(None)
-    """What a volume Job has made or restored."""
+    """The backup that a volume Job has made or restored."""
 
 
 @value_type

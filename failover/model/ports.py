@@ -204,7 +204,7 @@ class Cluster(Protocol):
         ...
 
     async def read_backup_report(self, recovery: VolumeRecovery) -> BackupReport:
-        """What the newest Job of the report's CronJob says. Raises if that is unknown."""
+        """The backups that the newest Job of `recovery.report` lists. Raises if the cluster cannot be read."""
         ...
 
     async def read_scratch_claims(self, namespace: str, job_name: str) -> tuple[str, ...]:

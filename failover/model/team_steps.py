@@ -41,7 +41,7 @@ class MoveKind(StrEnum):
 
 
 class VolumeJob(StrEnum):
-    """What a step does for a workload with `volumes: restored`. Its answer is checked, and no person can stand in for
+    """The kind of Job for a workload with `volumes: restored`. Its answer is checked, and no person can stand in for
     it.
     """
 
@@ -166,7 +166,7 @@ class TeamStep:
     job_was_sent: bool = later(False)
     """An earlier run created this attempt's Job, or may have. It is read, and never created again."""
     backup: VolumeBackup | None = later(None)
-    """What a restore or check reads. None if a backup step among its `needs` makes that."""
+    """The backup that a restore or check reads. None if a backup step among its `needs` makes it."""
     needs: tuple[StepId, ...] = ()
     reason: str = ""
 

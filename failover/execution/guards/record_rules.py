@@ -16,11 +16,11 @@ from failover.model.changes import Intent, RecordsChange
 from failover.model.databases import Database, part_name
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.endpoints import endpoint_values, name_values
-from failover.model.ids import Subject, ZoneName
+from failover.model.ids import ClusterName, Subject, ZoneName
 from failover.model.journal import Run
 from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Application, ClusterEntry, OnShortage, Policy, TrafficOrder
+from failover.model.policy import Application, ClusterEntry, OnShortage, Policy, TrafficOrder, WorkloadRef
 from failover.model.reasons import OLD_DATA, STEPS_FIRST, Refusal
 from failover.model.records import RecordChange, RecordType, ZoneChange, why_exceeds_steering
 from failover.model.step_ledger import NO_STEPS, owed_sentence
@@ -255,6 +255,18 @@ def _dns_name(item: RecordChange, application: Application, zone: ZoneName | Non
     )
 
 
+def _clusters_with_old_data(
+    application: Application, situation: GuardContext
+) -> dict[ClusterName, WorkloadRef]:
+    """Each cluster that has old data of the application, with one of the workloads concerned."""
+    return {
+        cluster: workload.ref
+        for workload in application.restored_workloads
+        if (record := situation.volume_records.get(workload.ref))
+        for cluster in record.old_data
+    }
+
+
 def _value_refusals(
     item: RecordChange, application: Application, run: Run, situation: GuardContext
 ) -> Iterator[Refusal]:
@@ -275,12 +287,7 @@ def _value_refusals(
             f"{what} would hold {len(after)} values, but a record set requires at least one (a CNAME exactly one)",
         )
     ledger = situation.step_ledgers.get(application.name, NO_STEPS)
-    old_data = {
-        cluster: workload.ref
-        for workload in application.restored_workloads
-        if (record := situation.volume_records.get(workload.ref))
-        for cluster in record.old_data
-    }
+    old_data = _clusters_with_old_data(application, situation)
     for value in sorted(after - before):
         owners = _clusters_with_endpoint(value, kind, situation)
         if not owners and not item.after.steered:  # a foreign secondary gets clients without being touched

@@ -77,7 +77,7 @@ class RecordCounts:
 
 @value_type
 class RestoredVolumes:
-    """What became of one workload with `volumes: restored`.
+    """The result of a run's move of one workload with `volumes: restored`.
 
     `backup`: the one that it has started with; None if it has not. `downtime_s`: None unless the run has stopped it.
     `lost_s`: the seconds of lost writes, from the backup's recovery point. It is an upper bound, and 0 after a last

@@ -254,7 +254,7 @@ def job_from(
 
 
 def report_from(cron_job: JobTemplate, job: StepJobState) -> BackupReport:
-    """What the newest Job of a report says. The text leaves out the Job's name, which changes with each run."""
+    """The backups that a report's newest Job lists, or its failure. No text has the Job's name, which changes."""
     if job.stage is not JobStage.SUCCEEDED:
         state = "has failed" if job.stage is JobStage.FAILED else "has not ended"
         return BackupReport(

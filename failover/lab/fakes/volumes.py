@@ -21,7 +21,7 @@ UNREADABLE = StepJobState(
 
 
 class Flaw(StrEnum):
-    """What goes wrong in one cluster. All but the first exit with 0."""
+    """A defect of one cluster's Jobs. With all but the first, the Job exits with 0."""
 
     WRONG_REPOSITORY = "wrong-repository"
     RESTORES_NOTHING = "restores-nothing"
@@ -65,7 +65,7 @@ class InMemoryVolumes:
                 jobs.install(step.job, partial(program, cluster), seconds)
 
     def back_up(self, cluster: ClusterName) -> StoredBackup:
-        """What the team's schedule does."""
+        """Stores a backup of the cluster's volume, like the team's scheduled Job."""
         self._made += 1
         backup = StoredBackup(
             id=f"b{self._made}",
