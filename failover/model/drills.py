@@ -96,7 +96,11 @@ class Recovery:
 
 @value_type
 class Lag:
-    """The replication lag of a standby database before it became the writer. `seconds`: None if unknown."""
+    """The replication lag of a standby database before it became the writer. `seconds`: None if unknown.
+
+    For restored volumes, `database` is the workload, such as `deployment/wiki/wiki`, and `seconds` is the age of the
+    backup at the loss.
+    """
 
     database: DatabaseName
     rpo_s: float | None = None
@@ -105,6 +109,12 @@ class Lag:
     @property
     def kept(self) -> bool | None:
         return None if self.rpo_s is None or self.seconds is None else self.seconds <= self.rpo_s
+
+    @property
+    def subject(self) -> str:
+        """What was measured. A database's name has no slash."""
+        kind = "age of the backup of" if "/" in self.database else "replication lag of database"
+        return f"the {kind} {self.database}"
 
 
 @value_type

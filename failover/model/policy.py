@@ -543,6 +543,12 @@ class Policy:
         """Whether requests to applications' DNS names must measure recovery times, and so go out at every probe interval."""
         return bool(self.drills) or any(one.rto_s for one in self.applications)
 
+    @property
+    def volume_rpos_s(self) -> dict[str, float]:
+        """The `rpo` of each workload with `volumes: restored`."""
+        workloads = (workload for application in self.applications for workload in application.workloads)
+        return {str(workload.ref): workload.recovery.rpo_s for workload in workloads if workload.recovery}
+
     def database(self, name: DatabaseName) -> Database:
         """Return the database with this name. Raises KeyError."""
         return {one.name: one for one in self.databases}[name]

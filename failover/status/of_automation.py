@@ -111,14 +111,29 @@ def _store_and_policy_conditions(status: Status) -> Iterator[Condition]:
 
 
 def notice_conditions(status: Status) -> Iterator[Condition]:
-    """Yields notices, which describe past events and never page. `run.gives-way` is reported only until the run ends."""
+    """Yields notices, which describe past events and never page.
+
+    `run.gives-way` is reported until its run ends, and `run.widened` until later runs have moved its applications.
+    """
     ended = {run["id"] for run in status["runs"] if run["state"] not in UNFINISHED_STATES}
-    for one in status.get("notices", ()):
-        if one["code"] == "run.gives-way" and one["subject"] in ended:
-            continue
-        yield Condition.of(
-            one["code"], one["subject"], sentence=one["sentence"], since=one["at"], fallback=UNLISTED_NOTICE
-        )
+    outdated = {"run.gives-way": ended, "run.widened": ended & _overtaken_runs(status)}
+    for notice in status.get("notices", ()):
+        code, subject = notice["code"], notice["subject"]
+        if subject not in outdated.get(code, ()):
+            yield Condition.of(
+                code, subject, sentence=notice["sentence"], since=notice["at"], fallback=UNLISTED_NOTICE
+            )
+
+
+def _overtaken_runs(status: Status) -> set[str]:
+    """The runs after which other runs have completed a move of all their applications."""
+    overtaken, moved_later = set[str](), set[str]()
+    for run in reversed(status["runs"]):
+        if moved_later.issuperset(run["applications"]):
+            overtaken.add(run["id"])
+        if run["state"] == "done" and run["run_kind"] in ("drain", "evacuation", "failback"):
+            moved_later.update(run["applications"])
+    return overtaken
 
 
 def notifier_conditions(status: Status) -> Iterator[Condition]:

@@ -296,6 +296,10 @@ def refusal_conditions(status: Status, found: list[OutagePlace]) -> Iterator[Con
             is_explained = _needs_only_restores(status, outage) and not unexplained
             if not (outage.starting or is_explained):
                 yield from _not_moved_conditions(status, outage, unexplained, held=held)
+        else:
+            # Before the confirmation, and during a person's run, `restore-waits` or that run speaks for these.
+            stranded = stranded_volumes(status, outage)
+            told += (refusal for refusal in refusals_of(status, outage) if refusal["application"] in stranded)
     others = [item for item in standing_refusals(status) if item not in told]
     if (reasons := _format_refusals(status, others)) and any(
         item["code"] != "zone-unreadable" for item in others

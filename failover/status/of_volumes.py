@@ -7,10 +7,12 @@ from failover.model.values import replace
 from failover.status.condition import DEFAULT, Condition, Rank, Severity, Shown
 from failover.status.document import Status
 from failover.status.outages import UNFINISHED_STATES, OutagePlace
+from failover.status.times import seconds_of
 from failover.status.volume_rows import OLD_DATA, WRITER, VolumePlace, VolumeRow, point_text
 
 RESTORE_WAITS, RESTORE_BLOCKED = "restore-waits", "restore-blocked"
 RUNBOOK = "failover runbook volumes"
+TARGETS_NAMED = 3
 
 
 def late_backup_conditions(status: Status) -> Iterator[Condition]:
@@ -74,23 +76,28 @@ def _restore_advice(status: Status, outage: OutagePlace, rows: Sequence[VolumeRo
     for row in rows:
         standbys = [place for place in row["clusters"] if place["role"] != WRITER]
         able = [place for place in standbys if place["cluster"] in usable and place["safe_until"]]
-        # Like the planner, it prefers a cluster without old data, and then the order of the placement.
-        target = min(able, key=lambda place: place["role"] == OLD_DATA, default=None)
-        if target is None:
+        # The planner chooses the target, and one with old data only with --discard. Promise what holds for each.
+        targets = [place for place in able if place["role"] != OLD_DATA] or able
+        if not targets:
             reasons = "; ".join(map(_obstacle, standbys)) or "it has no standby"
             return "", (
                 f"No usable backup of {row['workload']} is known ({reasons}). Repair that, or bring {holder} back."
             )
+        oldest = min(targets, key=lambda place: seconds_of(place["safe_until"]))
+        where = (
+            " or ".join(place["cluster"] for place in targets)
+            if len(targets) <= TARGETS_NAMED
+            else "a standby"
+        )
         if not is_lossless:
+            or_later = " or a later one" * any(place["backup"] != oldest["backup"] for place in targets)
             sentences.append(
-                f"Writes to {row['workload']} after {point_text(target['safe_until'] or '', status['at'])} "
-                f"would be lost: {target['cluster']} would restore backup {target['backup']}."
+                f"Writes to {row['workload']} after {point_text(oldest['safe_until'] or '', status['at'])} "
+                f"would be lost: {where} would restore backup {oldest['backup']}{or_later}."
             )
-        if target["role"] == OLD_DATA:
+        if oldest["role"] == OLD_DATA:
             discards = True
-            sentences.append(
-                f"--discard overwrites the old data in {target['cluster']}: save what you need first."
-            )
+            sentences.append(f"--discard overwrites the old data in {where}: save what you need first.")
     sentences.append(
         f"{holder} can still make a last backup, so the command stops the writer there, and loses nothing."
         if is_lossless

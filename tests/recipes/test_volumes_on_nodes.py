@@ -158,6 +158,19 @@ def test_a_drain_whose_leader_is_killed_and_its_failback_lose_nothing(wikis: lis
     assert [page for page in fleet.pages(began) if "wiki" in page.title or "notes" in page.title] == []
 
 
+def watch_status_until_it_asks(fleet: Fleet) -> None:
+    """Prints each screen that calls the failover blocked. The wait for a confirmation or a decision is no blockage."""
+    blocked = []
+
+    def asks() -> bool:
+        screen = fleet.laptop.attempt("failover status").stdout
+        blocked.extend([screen] * ("BLOCKED" in screen))
+        return "--accept-loss" in screen
+
+    fleet.wait_for("the question", asks)
+    print(*blocked, sep="\n")
+
+
 def accept_loss_as_offered(wiki: Wiki, lost_at: float) -> None:
     fleet, west = wiki.fleet, wiki.west
     sentence, command = offered(fleet, f"--application {wiki.name} --accept-loss")
@@ -194,6 +207,7 @@ def test_the_loss_of_east_its_return_with_old_data_and_the_failback(wikis: list[
         wait_for_backup(wiki, west, after=max(seconds(pod["status"]["startTime"]) for pod in wiki.pods(east)))
     east.kill()
     lost_at = time.time()
+    watch_status_until_it_asks(fleet)
     for wiki in wikis:
         accept_loss_as_offered(wiki, lost_at)
     lost = [wiki.lacking_in(west) for wiki in wikis]

@@ -13,7 +13,7 @@ from tests.controller.test_drill_evidence import report
 from tests.controller.test_drills import say
 from tests.support.database_fleet import NORTH, SOUTH
 from tests.team_steps.test_drills import REGION, STANDBY, run_drill
-from tests.volumes.stage import JOB_S, VolumeFleet, play, with_volumes
+from tests.volumes.stage import AFTER_LOSS, JOB_S, VolumeFleet, play, with_volumes
 
 
 def drilled(drill: Drill, **recovery: Any) -> Policy:
@@ -75,3 +75,22 @@ def test_a_drill_of_the_region_leaves_the_application_running() -> None:
         assert (fleet.steps_run(), {write.cluster for write in fleet.writes}) == ([], {NORTH})
 
     play(story, drilled(REGION))
+
+
+@pytest.mark.parametrize(
+    ("rpo", "verdict"), [("5m", "all objectives were met"), ("1m", "objective missed: rpo of")]
+)
+def test_a_report_counts_a_loss_once_and_holds_its_backup_to_the_rpo(rpo: str, verdict: str) -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        fleet.schedules_run = False
+        await fleet.clock.sleep(40)
+        await fleet.lose(NORTH)
+        await fleet.finish("evacuation", **AFTER_LOSS)
+        incidents = fleet.controller.context.journal
+        await fleet.until(lambda: len(incidents.drills.incidents) == 2, seconds=900, step=10)
+        assert ("promise-missed" in fleet.conditions()) is (rpo == "1m")
+        await say(fleet, "drill-run")
+        (loss,) = (event for event in (await report(fleet)).year if event.outcome == "incident")
+        assert loss.sentence.startswith(verdict)
+
+    play(story, drilled(STANDBY, rpo=rpo))

@@ -6,9 +6,14 @@ from failover.lab.fakes.step_jobs import InMemoryStepJobs
 from failover.lab.fakes.volumes import Flaw
 from failover.model.errors import Refused
 from failover.model.journal import RunState
+from failover.model.observation import Outcome
 from failover.model.values import replace
 from tests.support.database_fleet import NORTH, SOUTH, WEST
-from tests.volumes.stage import AFTER_LOSS, VolumeFleet, play
+from tests.team_steps.stage import StepFleet
+from tests.team_steps.stage import play as play_steps
+from tests.team_steps.test_screens import status_text
+from tests.volumes.stage import AFTER_LOSS, VolumeFleet, play, with_volumes
+from tests.volumes.test_planned_downtime import POLICY
 
 SLOW_START_S = 100.0
 
@@ -121,3 +126,37 @@ def test_a_claim_that_the_restore_leaves_out_warns_and_stops_a_drain(monkeypatch
         assert fleet.running() == [NORTH]
 
     play(story)
+
+
+def test_a_holder_that_is_lost_after_the_stop_pages_on_its_return_with_a_command_that_restarts_it() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fleet.begin("drain")
+        await fleet.until(lambda: not fleet.running(), seconds=30, step=0.2)
+        await fleet.lose(NORTH)
+        await fleet.revive(NORTH)
+        await fleet.clock.sleep(120)
+        assert fleet.running() == []
+        assert fleet.pages()
+        assert "Scale the workload up" in status_text(fleet)
+        assert "failover failback region/north" in status_text(fleet)
+        await fleet.finish("failback", applications=[])
+        assert fleet.running() == fleet.published() != []
+        assert fleet.lacking_in(fleet.running()[0]) == []
+
+    play(story, POLICY)
+
+
+def test_a_plain_single_writer_whose_api_server_answers_is_stopped_before_it_starts_elsewhere() -> None:
+    async def story(fleet: StepFleet) -> None:
+        fleet.paths.data[NORTH] = Outcome.REFUSED
+        await fleet.clock.sleep(60)
+        await fleet.begin("evacuation", overrides=["single-writer"])
+        while fleet.controller.context.open_runs():
+            assert sum(map(bool, fleet.wanted())) <= 1
+            await fleet.clock.sleep(0.2)
+        assert (fleet.wanted(), fleet.published()) == ([0, 1, 0], [SOUTH])
+
+    policy = with_volumes()
+    shop, ledger = policy.applications
+    plain = replace(shop, workloads=(replace(shop.workloads[0], recovery=None),))
+    play_steps(story, replace(policy, applications=(plain, ledger)))

@@ -5,11 +5,12 @@ from dataclasses import replace
 import pytest
 
 from failover.cli import clock
+from failover.cli.actions.status import healthy
 from failover.lab.fakes.volumes import Flaw
 from failover.model.policy import DataProbe
 from tests.paging.stories import PAGER
 from tests.support.database_fleet import NORTH, SOUTH
-from tests.team_steps.test_screens import open_pages, status_text
+from tests.team_steps.test_screens import open_pages, status_of, status_text
 from tests.volumes.stage import VolumeFleet, play, with_volumes
 
 POLICY = replace(with_volumes(data_probe=DataProbe(path="/healthz")), notifiers=(PAGER,))
@@ -32,6 +33,7 @@ def test_the_downtime_is_shown_and_neither_pages_nor_stirs_automation(restore_fa
         assert "shop is down while its volumes move" in shown.lower()
         assert "clients are served" not in shown.lower()
         assert "OUTAGE" not in shown
+        assert [healthy(status_of(fleet), name) for name in ("", "shop", "ledger")] == [False, False, True]
         await fleet.until_idle()
         await fleet.clock.sleep(60)
         assert fleet.running() == fleet.published() == [NORTH if restore_fails else SOUTH]

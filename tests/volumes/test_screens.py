@@ -24,6 +24,7 @@ from failover.model.observation import Outcome
 from failover.model.team_steps import JobStage, StepJobState
 from failover.model.telemetry import FIGURES, TelemetryEvent
 from failover.model.user import Role, User
+from failover.status.conditions import conditions_of
 from failover.status.suggested_commands import suggest_commands
 from failover.status.times import seconds_of
 from failover.telemetry.state_gauges import StateGauges
@@ -107,6 +108,64 @@ def test_a_loss_the_return_and_the_failback_need_only_the_commands_that_status_o
         assert status_text(fleet).startswith("OK: all 3 clusters")
 
     play_with_pager(story)
+
+
+def test_automations_refusal_does_not_call_the_failover_blocked_before_the_loss_is_confirmed() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fleet.lose(NORTH)
+        status = status_of(fleet)
+        assert [refusal["application"] for refusal in status["refusals"]] == ["shop"]
+        status["clusters"][0]["confirmed"] = False
+        codes = {condition.code for condition in conditions_of(status, clock.now())}
+        assert codes & {"refused", "not-moved", "restore-waits"} == {"restore-waits"}
+
+    play_with_pager(story)
+
+
+def test_the_offer_names_the_oldest_point_that_a_standby_might_restore() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        older = fleet.volumes.backups[-1]
+        fleet.schedules_run = False
+        await fleet.clock.sleep(20)
+        fleet.volumes.back_up(NORTH)
+        await fleet.clock.sleep(10)
+        fleet.volumes.report(SOUTH)
+        await fleet.lose(NORTH)
+        shown = status_text(fleet)
+        assert f"after {older.began_at:%H:%M:%S} UTC" in shown
+        assert f"south-1 or west-1 would restore backup {older.id} or a later one" in shown
+
+    play_with_pager(story)
+
+
+def test_the_override_hint_of_a_failback_onto_old_data_has_discard() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fleet.lose(NORTH)
+        await fleet.finish("evacuation", **AFTER_LOSS)
+        await fleet.revive(NORTH)
+        command = (await fleet.ask("plan", "failback", "region/north"))["override_command"]
+        assert command == "failover failback region/north --discard --override not-stable"
+        await fleet.controller.command(PERSON | request_of_command(command))
+        await fleet.until_idle()
+        assert fleet.published() == fleet.running() == [NORTH]
+
+    policy = with_volumes()
+    play(
+        story,
+        replace(policy, fleet=replace(policy.fleet, timing=replace(policy.fleet.timing, stable_s=600.0))),
+    )
+
+
+def test_the_notice_of_a_restart_ends_with_the_successful_retry() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        fleet.volumes.flaws[SOUTH] = Flaw.RESTORES_NOTHING
+        await fleet.finish("drain")
+        assert "run.widened" in fleet.conditions()
+        del fleet.volumes.flaws[SOUTH]
+        assert (await fleet.finish("drain")).state is RunState.DONE
+        assert "run.widened" not in fleet.conditions()
+
+    play(story)
 
 
 def test_a_source_that_can_still_back_up_is_offered_a_move_without_a_loss() -> None:

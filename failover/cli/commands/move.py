@@ -301,6 +301,8 @@ def _make_run_action(
         state: State = None,
         policies: Policies = None,
         take_over: TakeOver = False,
+        # These commands never ask. A person who types `--yes` out of habit must not lose seconds to an error.
+        yes: Annotated[bool, typer.Option("--yes", "-y", hidden=True)] = False,
     ) -> None:
         from failover.cli.actions.history import choose_run
         from failover.cli.policy_source import secrets_for_run

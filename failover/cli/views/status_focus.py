@@ -93,18 +93,7 @@ def focus_on(status: Status, name: str) -> Focus:
                 )
             )
         ]
-    if "steps" in status:
-        narrowed["steps"] = [step for step in status["steps"] if step["application"] in wanted.applications]
-    if "restored_volumes" in status:
-        narrowed["restored_volumes"] = [
-            row for row in status["restored_volumes"] if row["application"] in wanted.applications
-        ]
-    if "databases" in status:
-        narrowed["databases"] = [
-            {**row, "applications": users}
-            for row in status["databases"]
-            if (users := [user for user in row["applications"] if user in wanted.applications])
-        ]
+    _narrow_own_rows(narrowed, wanted.applications)
     return Focus(
         name=name,
         status=narrowed,
@@ -112,6 +101,22 @@ def focus_on(status: Status, name: str) -> Focus:
         causes=kept_causes,
         causes_elsewhere=len(causes) - len(kept_causes),
     )
+
+
+def _narrow_own_rows(status: Status, applications: Sequence[str]) -> None:
+    """Removes the steps, volumes and databases of other applications."""
+    if "steps" in status:
+        status["steps"] = [step for step in status["steps"] if step["application"] in applications]
+    if "restored_volumes" in status:
+        status["restored_volumes"] = [
+            row for row in status["restored_volumes"] if row["application"] in applications
+        ]
+    if "databases" in status:
+        status["databases"] = [
+            {**row, "applications": users}
+            for row in status["databases"]
+            if (users := [user for user in row["applications"] if user in applications])
+        ]
 
 
 def _clusters_in(status: Status, regions: Sequence[str]) -> tuple[str, ...]:

@@ -348,7 +348,8 @@ class Commands:
             plan, refusals = orphaned
         elif not plan.hypothetical:
             hint = await find_overrides((plan, refusals), wanted.overrides, plan_with, forbids)
-        command = override_command(wanted.run_kind, request, hint.rules) if hint.rules else ""
+        suggested = replace(request, discard=True) if hint.discards else request
+        command = override_command(wanted.run_kind, suggested, hint.rules) if hint.rules else ""
         return CheckedPlan(
             plan=plan,
             refusals=refusals,

@@ -6,7 +6,7 @@ from failover.execution.guards.rules import RULES, RuleStrictness
 from failover.execution.runs.next_command import FLAGS, command_line, connection_options
 from failover.model import api
 from failover.model.plan import Plan, RunKind
-from failover.model.reasons import Refusal
+from failover.model.reasons import DISCARD, Refusal
 from failover.model.values import value_type
 
 PlanAndRefusals = tuple[Plan, tuple[Refusal, ...]]
@@ -22,12 +22,13 @@ class OverrideHint:
     """The overrides (`rules`) that would let the whole plan go ahead.
 
     Overriding one rule can reveal a refusal that the person has not seen yet. `reasons` explains those, for example `solo:
-    single-writer: ... runs in both north-1 and south-1`.
+    single-writer: ... runs in both north-1 and south-1`. `discards`: the plan also needs `--discard`.
     """
 
     rules: tuple[str, ...] = ()
     reasons: tuple[str, ...] = ()
     not_permitted: str = ""
+    discards: bool = False
 
 
 async def find_overrides(
@@ -56,7 +57,9 @@ async def find_overrides(
     if not met or planned[1] or forbids(planned[0]):
         return OverrideHint()
     added = [code for code in named if code not in before]
-    return OverrideHint(rules=tuple(named), reasons=tuple(_reasons(added, met, shown)))
+    # `--discard` destroys data, so it is suggested only below the refusal that says which.
+    discards = any(refusal.code == DISCARD for refusal in shown)
+    return OverrideHint(rules=tuple(named), reasons=tuple(_reasons(added, met, shown)), discards=discards)
 
 
 def _reasons(rules: Iterable[str], met: Sequence[Refusal], shown: Sequence[Refusal]) -> Iterator[str]:

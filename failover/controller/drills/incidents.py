@@ -1,7 +1,7 @@
 """Measures how long clients took to recover from a real outage, and journals the result once for each failover run.
 
 As in a drill, the evidence is the test requests that vantages send to the applications' DNS names. Resolvers cache the old
-answer, so the measurement may have to wait after the run has ended. The result includes how many seconds of database writes
+answer, so the measurement may have to wait after the run has ended. The result includes how many seconds of writes
 were at risk.
 """
 
@@ -11,11 +11,14 @@ from datetime import datetime, timedelta
 from failover.controller.drills.clients import mono_of, recoveries_of
 from failover.controller.state.context import Context
 from failover.execution.drills.next_action import MEASUREMENT_WAIT_S
+from failover.execution.journal.volume_records import volume_moves
 from failover.model.checks import ServiceState
 from failover.model.drills import DRILLS, IncidentMeasured, Lag, Recovery
+from failover.model.ids import DatabaseName
 from failover.model.journal import Run
 from failover.model.service import ServiceReader
 from failover.model.values import replace
+from failover.model.volumes import VolumeTransfer
 
 RESOLVER_WAIT_S, TOO_OLD_S = 600.0, 900.0
 """Seconds after a run's end: how long to wait for resolvers, and the age at which the run is no longer measured."""
@@ -37,7 +40,7 @@ async def measure_incidents(context: Context) -> None:
         found = tuple(recoveries_of(context, run, began, ignored=lost))
         if not any(_should_keep_waiting(context, one, age_s) for one in found):
             found = tuple(_discard_if_failing(context, run, one) for one in found)
-            lags = tuple(_lags(context, run, seen))
+            lags = (*_lags(context, run, seen), *_backup_ages(context, run, seen))
             event = IncidentMeasured(
                 run=run.id, domain=str(run.plan.domain), began_at=began, recoveries=found, lags=lags
             )
@@ -100,3 +103,17 @@ def _lags(context: Context, run: Run, began: datetime) -> Iterator[Lag]:
                 rpo_s=promised.get(move.database),
                 seconds=behind if move.way.lossy else 0.0,
             )
+
+
+def _backup_ages(context: Context, run: Run, began: datetime) -> Iterator[Lag]:
+    """Yields the seconds of lost writes for each workload that the run has started on restored volumes."""
+    promised = context.policy.volume_rpos_s
+    for _, move in volume_moves(run):
+        record = context.history.volume_records.get(move.workload)
+        if record is None or (record.run, record.holder) != (run.id, move.target):
+            continue
+        seconds = 0.0 if move.transfer is VolumeTransfer.LAST_BACKUP else None
+        if move.backup is not None:
+            seconds = round(max(0.0, (began - move.backup.recovery_point).total_seconds()), 1)
+        name = str(move.workload)
+        yield Lag(database=DatabaseName(name), rpo_s=promised.get(name), seconds=seconds)

@@ -622,7 +622,7 @@ class Context:
             owned_objects=self.ledger.owned,
             deletions=self.releases.deletions.ordered,
             step_ledgers=self.history.step_ledgers,
-            volume_records=self.history.volume_records,
+            volumes=self.volumes(),
             step_obstacles={place: check.obstacle for place, check in self.step_templates.checks.items()},
             databases=self.databases.states(now),
         )

@@ -35,6 +35,10 @@ def drills_row(context: Context) -> rows.Drills | None:
     promised |= {("rpo", one.name): one.rpo_s for one in policy.databases}
     stranded, under_way = list(_not_failed_back(context)), history.under_way
     recent = [one for one in history.drills[-RECENT_MAX:] if one.ended_at and now - one.ended_at < RECENT]
+    # `restored_volumes` shows these objectives. Here they only judge an incident.
+    of_volumes: ObjectiveSeconds = {
+        ("rpo", workload): seconds for workload, seconds in policy.volume_rpos_s.items()
+    }
     if not (policy.drills or under_way or stranded or recent or any(promised.values())):
         return None
     return {
@@ -44,7 +48,9 @@ def drills_row(context: Context) -> rows.Drills | None:
         "stranded": stranded,
         "recent": [_record_row(one) for one in recent],
         "promises": list(_objective_rows(promised, history)),
-        "incident": _incident_row(history.incidents[-1], promised) if history.incidents else None,
+        "incident": _incident_row(history.incidents[-1], promised | of_volumes)
+        if history.incidents
+        else None,
         "too_short": [one for one in estimate_rtos(context) if not one["holds"]],
     }
 

@@ -126,7 +126,7 @@ class VolumeRows:
         is_excused = spell.seen_mono < spell.warns_mono
         if is_excused and not late:
             return None
-        why = spell.why if late else f"they are on time now, but were not a short while ago ({spell.why})"
+        why = spell.why if late else f"the newest is on time, but an earlier one was not ({spell.why})"
         return {"since": spell.since, "why": why, "excused": is_excused}
 
 

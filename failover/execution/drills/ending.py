@@ -122,7 +122,7 @@ def missed_objectives(recoveries: Sequence[Recovery], lags: Sequence[Lag]) -> It
             )
     for lag in (one for one in lags if one.rpo_s is not None and not one.kept):
         behind = "unknown" if lag.seconds is None else f"{lag.seconds:.1f} s"
-        yield f"the replication lag of database {lag.database} was {behind}, and its `rpo` is {lag.rpo_s:g} s"
+        yield f"{lag.subject} was {behind}, and its `rpo` is {lag.rpo_s:g} s"
 
 
 def _phase_spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:

@@ -1,7 +1,7 @@
 """Collects the data for a drill's report. Journal entries after the drill's last are ignored, so the report is reproducible."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from enum import StrEnum
 
 from failover.execution.drills.fold import DrillHistory, DrillRecord, fold_drills
@@ -29,6 +29,8 @@ from failover.model.text import capitalised, counted, join_abbreviated
 from failover.model.values import replace, value_type
 
 UNDER_WAY, INCIDENT = "under way", "incident"
+SAME_LOSS = timedelta(minutes=1)
+"""Each run dates a loss by its own first failed probe, so two dates of one loss differ by less than this."""
 
 
 class PassWithoutMove(StrEnum):
@@ -324,7 +326,7 @@ def _past_events(history: DrillHistory) -> Iterator[PastDrillOrIncident]:
             sentence=drill_summary(one),
             worst=_worst_recovery(drill_objectives(one)),
         )
-    for real in history.incidents:
+    for real in _one_for_each_loss(history.incidents):
         objectives = objective_results(real.recoveries, real.lags)
         yield PastDrillOrIncident(
             id=real.run,
@@ -334,6 +336,22 @@ def _past_events(history: DrillHistory) -> Iterator[PastDrillOrIncident]:
             sentence=summarize_objectives(objectives),
             worst=_worst_recovery(objectives),
         )
+
+
+def _one_for_each_loss(incidents: Sequence[IncidentMeasured]) -> list[IncidentMeasured]:
+    """Joins the measurements of runs that answered the same loss, such as automation's and then a person's."""
+    losses: list[IncidentMeasured] = []
+    for measured in incidents:
+        last = losses[-1] if losses else None
+        if last and last.domain == measured.domain and abs(measured.began_at - last.began_at) <= SAME_LOSS:
+            remeasured = {recovery.application for recovery in measured.recoveries}
+            earlier = (recovery for recovery in last.recoveries if recovery.application not in remeasured)
+            losses[-1] = replace(
+                last, recoveries=(*earlier, *measured.recoveries), lags=(*last.lags, *measured.lags)
+            )
+        else:
+            losses.append(measured)
+    return losses
 
 
 def incident_of(entries: Sequence[JournalEntry], run: str) -> IncidentMeasured | None:

@@ -18,7 +18,7 @@ from failover.model.drills import DrilledStep, DrillOutcome, Requests
 from failover.model.kept_connections import KeptRequests
 from failover.model.text import counted
 
-OBJECTIVES = {"rto": "time until served elsewhere", "rpo": "replication lag"}
+OBJECTIVES = {"rto": "time until served elsewhere", "rpo": "age of the standby's data"}
 PHASES = {
     "decide": "plan and checks",
     "shed": "capacity freed",

@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from fractions import Fraction
 
-from failover.execution.journal.volume_records import VolumeRecords
 from failover.execution.runs.displaced import RunSummary
 from failover.model.checks import CheckFinding
 from failover.model.deletion import Deletion
@@ -24,6 +23,7 @@ from failover.model.team_steps import JobTemplate
 from failover.model.time import Now
 from failover.model.values import replace, value_type
 from failover.model.verdict import Judgement
+from failover.model.volumes import VolumeStates
 from failover.planner.clients.latest_probes import LatestProbes
 from failover.planner.clients.service import Need
 from failover.planner.records.clients import Clients
@@ -97,7 +97,7 @@ class GuardContext:
     suspensions: Suspensions = field(default_factory=dict)
     withheld: WithheldValues = field(default_factory=dict)
     step_ledgers: StepLedgers = field(default_factory=dict)
-    volume_records: VolumeRecords = field(default_factory=dict)
+    volumes: VolumeStates = field(default_factory=dict)
     step_obstacles: Mapping[tuple[ApplicationName, ClusterName, JobTemplate], str] = field(
         default_factory=dict
     )

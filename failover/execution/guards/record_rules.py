@@ -262,8 +262,8 @@ def _clusters_with_old_data(
     return {
         cluster: workload.ref
         for workload in application.restored_workloads
-        if (record := situation.volume_records.get(workload.ref))
-        for cluster in record.old_data
+        if (data := situation.volumes.get(workload.ref))
+        for cluster in data.old_data
     }
 
 

@@ -1,7 +1,7 @@
 """Builds the `failover` command line that requests a given plan."""
 
 import shlex
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from failover.model import api
 from failover.model.plan import Plan, RunKind
@@ -61,11 +61,11 @@ def connection_options(asked: Plan | api.Planning) -> list[str]:
     return [] if seconds is None else ["--connection-drain", exact_duration(seconds)]
 
 
-def volume_options(plan: Plan, codes: Iterable[str] = ()) -> list[str]:
-    """The flags for restored volumes that the plan was made with, or that its refusals with these `codes` ask for."""
+def volume_options(plan: Plan, applications: Collection[str], codes: Iterable[str]) -> list[str]:
+    """The flags for restored volumes with which these applications were planned, or that the refusals `codes` ask for."""
     if plan.run_kind.about_database:
         return []
-    moves = [move for part in plan.applications for move in part.volumes]
+    moves = [move for part in plan.applications if part.application in applications for move in part.volumes]
     needed = {
         *codes,
         *(ACCEPT_LOSS for move in moves if move.backup),

@@ -495,7 +495,7 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     names = dict.fromkeys(concerned if all(concerned) else (part.application for part in plan.applications))
     rules = dict.fromkeys((*(rule for rule in plan.overrides if rule not in ONE_TIME_OVERRIDES), *named))
     options = [*override_options(plan.run_kind, rules), *(["--previous"] * (plan.previous and run is None))]
-    options += (*connection_options(plan), *volume_options(plan, [first.code]))
+    options += (*connection_options(plan), *volume_options(plan, names, [first.code]))
     if first.code == "missing-rights":
         options.append("--grant")
     objects = dict.fromkeys(one.to_replace for one in missing if one.to_replace)
