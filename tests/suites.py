@@ -91,6 +91,7 @@ NODES = (
     "e2e/",
     "install/",
     "recipes/test_on_nodes.py",
+    "recipes/test_velero_on_nodes.py",
     "recipes/test_volumes_on_nodes.py",
 )
 LABS = (

@@ -1,0 +1,302 @@
+"""The Jobs of the Velero recipe: `python3 jobs.py scheduled|backup|report|restore`. See docs/guides/volumes.md.
+
+Velero restores files only through the pod that it has backed up, and a workload at 0 replicas deletes such a pod.
+So each claim is backed up through a helper pod of its own. Only these pods are ever restored, never a claim.
+"""
+
+import json
+import os
+import secrets
+import signal
+import ssl
+import sys
+import time
+import urllib.error
+import urllib.request
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+APPLICATION, CLUSTER = os.environ["APPLICATION"], os.environ["CLUSTER"]
+CLUSTERS, CLAIMS = os.environ["CLUSTERS"].split(), os.environ["CLAIMS"].split()
+PODS, VELERO = f"/api/v1/namespaces/{os.environ['NAMESPACE']}/pods", "/apis/velero.io/v1/namespaces/velero"
+ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+OWNER, PURPOSE, BACKUP = "velero-recipe/application", "velero-recipe/purpose", "velero-recipe/backup"
+HELPER_PREFIX = "velero-helper-"
+ENDED = ("Completed", "PartiallyFailed", "Failed", "FailedValidation", "Deleting")
+PATIENCE_S = 300
+"""For a pod's start, and for a backup to appear here. Copying is limited only by the Job's own timeout."""
+SYNC_AGE_MAX = timedelta(minutes=3)
+
+HOLD = "import signal; signal.signal(signal.SIGTERM, lambda *_: exit()); signal.pause()"
+ERASE = """import pathlib, shutil
+for path in pathlib.Path("/claim").iterdir():
+    if path.name != "lost+found":
+        shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
+"""
+MEASURE = """import os
+sizes = (os.lstat(f"{folder}/{name}").st_size for folder, _, names in os.walk("/claim") for name in names)
+print(sum(sizes), file=open("/dev/termination-log", "w"))
+"""
+Object = dict[str, Any]
+
+
+class Failure(Exception):
+    """Its text becomes the Job's cause."""
+
+
+def back_up_if_used() -> str:
+    """A standby has nothing to back up, and may be in the middle of a restore."""
+    return back_up("scheduled") if nodes_of_used_claims() else "No pod uses the claims here."
+
+
+def back_up(purpose: str = "last") -> str:
+    name = f"{APPLICATION}-{CLUSTER}-{datetime.now(UTC):%Y%m%d%H%M%S}-{secrets.token_hex(2)}"
+    labels = {OWNER: APPLICATION, PURPOSE: purpose, BACKUP: name}
+    leftovers = f"{OWNER}={APPLICATION},{PURPOSE}={purpose}"
+    wait_for_velero("backups", f"{leftovers},velero.io/storage-location={APPLICATION}-{CLUSTER}")
+    remove_pods(leftovers)
+    nodes = nodes_of_used_claims()
+    try:
+        for claim in CLAIMS:
+            # A ReadWriteOnce volume is attached to one node, so the helper joins the writer there.
+            wait_for_phase(create_pod(claim, HOLD, labels, nodes.get(claim)), "Running")
+        spec = {
+            "storageLocation": f"{APPLICATION}-{CLUSTER}",
+            "includedNamespaces": [os.environ["NAMESPACE"]],
+            # Without the claims in this list, Velero skips their files.
+            "includedResources": ["pods", "persistentvolumeclaims", "persistentvolumes"],
+            "labelSelector": {"matchLabels": {BACKUP: name}},
+            "defaultVolumesToFsBackup": False,
+            "snapshotVolumes": False,
+            "ttl": os.environ["KEEP"],
+        }
+        backup = run_in_velero("Backup", {"name": name, "labels": labels}, spec)
+    finally:
+        remove_pods(f"{BACKUP}={name}")
+    if lacking := claims_lacking(backup):
+        raise Failure(f"Velero completed the backup {name} without the files of {', '.join(lacking)}.")
+    return describe(backup, CLUSTER)
+
+
+def report() -> str:
+    lines = []
+    for cluster in CLUSTERS:
+        require_readable(cluster)
+        backups = listed(f"{VELERO}/backups", backups_of(cluster))
+        completed = [backup for backup in backups if phase(backup) == "Completed"]
+        completed.sort(key=lambda backup: backup["status"]["startTimestamp"], reverse=True)
+        if newest := next((backup for backup in completed if not claims_lacking(backup)), None):
+            lines.append(describe(newest, cluster))
+    return "\n".join(lines)
+
+
+def restore() -> str:
+    name, cluster = os.environ["FAILOVER_BACKUP"], os.environ["FAILOVER_BACKUP_CLUSTER"]
+    if os.environ.get("FAILOVER_REHEARSAL") == "true":
+        raise Failure("This Job overwrites the real claims, so it cannot be a drill's check.")
+
+    def has_arrived() -> bool:
+        backups = listed(f"{VELERO}/backups", f"{backups_of(cluster)},{BACKUP}={name}")
+        return any(phase(backup) == "Completed" and not claims_lacking(backup) for backup in backups)
+
+    require_readable(cluster)
+    wait_until(f"a complete backup {name} in the location {APPLICATION}-{cluster}", has_arrived)
+    # Velero goes on after the Job that asked it has ended.
+    ours = f"{OWNER}={APPLICATION}"
+    wait_for_velero("restores", ours)
+    wait_for_velero("backups", backups_of(CLUSTER))
+    remove_pods(ours)
+    if used := nodes_of_used_claims():
+        raise Failure(f"A pod still uses {', '.join(used)}. Nothing was changed.")
+
+    # Velero only adds and overwrites files.
+    for claim in CLAIMS:
+        run_on_claim(claim, ERASE)
+    metadata = {"generateName": f"{APPLICATION}-", "labels": {OWNER: APPLICATION}}
+    spec = {
+        "backupName": name,
+        "includedNamespaces": [os.environ["NAMESPACE"]],
+        "includedResources": ["pods"],
+        # The backup also holds the writer's pod, as it shares a claim. Restored, it would be a second writer.
+        "labelSelector": {"matchLabels": {BACKUP: name}},
+    }
+    restore_name = run_in_velero("Restore", metadata, spec)["metadata"]["name"]
+    copies = listed(f"{VELERO}/podvolumerestores", f"velero.io/restore-name={restore_name}")
+    if [phase(copy) for copy in copies] != ["Completed"] * len(CLAIMS):
+        raise Failure(f"Velero completed the restore {restore_name} without the files of every claim.")
+    # Before a restored pod runs, Velero removes its own marker from the volume.
+    for pod in listed(PODS, f"{BACKUP}={name}"):
+        wait_for_phase(pod, "Running")
+    remove_pods(ours)
+    return json.dumps({"id": name, "bytes": sum(int(run_on_claim(claim, MEASURE)) for claim in CLAIMS)})
+
+
+def backups_of(cluster: str) -> str:
+    return f"{OWNER}={APPLICATION},velero.io/storage-location={APPLICATION}-{cluster}"
+
+
+def describe(backup: Object, cluster: str) -> str:
+    name, start = backup["metadata"]["name"], backup["status"]["startTimestamp"]
+    return json.dumps({"cluster": cluster, "id": name, "recoveryPoint": start})
+
+
+def claims_lacking(backup: Object) -> list[str]:
+    """A backup is `Completed` even if Velero has skipped a volume."""
+    copied = set()
+    for copy in listed(f"{VELERO}/podvolumebackups", f"velero.io/backup-name={backup['metadata']['name']}"):
+        if phase(copy) == "Completed" and copy["spec"]["pod"]["name"].startswith(HELPER_PREFIX):
+            copied.add(copy["metadata"].get("annotations", {}).get("velero.io/pvc-name"))
+    return [claim for claim in CLAIMS if claim not in copied]
+
+
+def require_readable(cluster: str) -> None:
+    """Backup objects stay in a cluster that can no longer read the store, or whose Velero has stopped."""
+    name = f"{APPLICATION}-{cluster}"
+    location = call(f"{VELERO}/backupstoragelocations/{name}")
+    status = location.get("status", {})
+    if phase(location) != "Available":
+        raise Failure(f"Velero cannot read the location {name}: {status.get('message', 'not checked yet')}")
+    synced = status.get("lastSyncedTime")
+    if not synced or datetime.now(UTC) - datetime.fromisoformat(synced) > SYNC_AGE_MAX:
+        raise Failure(f"Velero has not read the location {name} since {synced or 'its creation'}.")
+
+
+def run_in_velero(kind: str, metadata: Object, spec: Object) -> Object:
+    """Creates a Backup or Restore, and returns it once it is `Completed`."""
+    path = f"{VELERO}/{kind.lower()}s"
+    task = call(
+        path, "POST", {"apiVersion": "velero.io/v1", "kind": kind, "metadata": metadata, "spec": spec}
+    )
+    name = task["metadata"]["name"]
+    while phase(task) not in ENDED:
+        time.sleep(1)
+        task = call(f"{path}/{name}")
+    if phase(task) != "Completed":
+        cause = task["status"].get("failureReason") or " ".join(task["status"].get("validationErrors", []))
+        hint = f"See `velero {kind.lower()} describe {name}`."
+        raise Failure(f"Velero's {kind} {name} ended as {phase(task)}. {cause or hint}")
+    return task
+
+
+def wait_for_velero(plural: str, selector: str) -> None:
+    def is_idle() -> bool:
+        return all(phase(task) in ENDED for task in listed(f"{VELERO}/{plural}", selector))
+
+    wait_until(f"the end of Velero's earlier {plural}", is_idle)
+
+
+def nodes_of_used_claims() -> dict[str, str]:
+    nodes = {}
+    for pod in listed(PODS, f"!{OWNER}"):
+        if phase(pod) in ("Succeeded", "Failed") or "nodeName" not in pod["spec"]:
+            continue
+        for volume in pod["spec"].get("volumes", []):
+            if (claim := volume.get("persistentVolumeClaim", {}).get("claimName")) in CLAIMS:
+                nodes[claim] = pod["spec"]["nodeName"]
+    return nodes
+
+
+def create_pod(claim: str, program: str, labels: dict[str, str], node: str | None = None) -> Object:
+    """It runs as root, so that it can remove files of any owner."""
+    container = {
+        "name": "helper",
+        "image": os.environ["HELPER_IMAGE"],
+        "command": ["python3", "-c", program],
+        "securityContext": {"runAsUser": 0, "allowPrivilegeEscalation": False},
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "volumeMounts": [{"name": "claim", "mountPath": "/claim", "readOnly": program != ERASE}],
+    }
+    spec = {
+        "nodeName": node,
+        "restartPolicy": "Never",
+        "automountServiceAccountToken": False,
+        "containers": [container],
+        "volumes": [{"name": "claim", "persistentVolumeClaim": {"claimName": claim}}],
+    }
+    annotations = {"backup.velero.io/backup-volumes": "claim"}
+    metadata = {"generateName": HELPER_PREFIX, "labels": labels, "annotations": annotations}
+    return call(PODS, "POST", {"metadata": metadata, "spec": spec})
+
+
+def run_on_claim(claim: str, program: str) -> str:
+    """The program's termination message."""
+    pod = wait_for_phase(create_pod(claim, program, {OWNER: APPLICATION, PURPOSE: "restore"}), "Succeeded")
+    remove_pods(f"{OWNER}={APPLICATION},{PURPOSE}=restore")
+    return last_words(pod)
+
+
+def wait_for_phase(pod: Object, wanted: str) -> Object:
+    name, deadline = pod["metadata"]["name"], time.monotonic() + PATIENCE_S
+    while phase(pod) != wanted:
+        if phase(pod) == "Failed" or (phase(pod) == "Pending" and time.monotonic() > deadline):
+            raise Failure(f"The pod {name} is {phase(pod)}. {last_words(pod)}")
+        time.sleep(1)
+        pod = call(f"{PODS}/{name}")
+    return pod
+
+
+def last_words(pod: Object) -> str:
+    """What its container wrote when it ended, or else why the pod does not run."""
+    containers = pod["status"].get("containerStatuses", [])
+    states = [state for container in containers for state in container["state"].values()]
+    return " ".join(state.get("message", "") for state in states or pod["status"].get("conditions", []))
+
+
+def remove_pods(selector: str) -> None:
+    call(f"{PODS}?labelSelector={selector}", "DELETE")
+    wait_until("the end of the helper pods", lambda: not listed(PODS, selector))
+
+
+def wait_until(what: str, is_true: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + PATIENCE_S
+    while not is_true():
+        if time.monotonic() > deadline:
+            raise Failure(f"Waited {PATIENCE_S} s in vain for {what}.")
+        time.sleep(1)
+
+
+def phase(resource: Object) -> str:
+    return str(resource.get("status", {}).get("phase", ""))
+
+
+def listed(path: str, selector: str) -> list[Object]:
+    return list(call(f"{path}?labelSelector={selector}")["items"])
+
+
+def call(path: str, method: str = "GET", body: Object | None = None) -> Object:
+    headers = {
+        "Authorization": f"Bearer {(ACCOUNT / 'token').read_text()}",
+        "Content-Type": "application/json",
+    }
+    data = json.dumps(body).encode() if body else None
+    request = urllib.request.Request(f"https://kubernetes.default.svc{path}", data, headers, method=method)
+    tls = ssl.create_default_context(cafile=ACCOUNT / "ca.crt")
+    try:
+        with urllib.request.urlopen(request, context=tls, timeout=30) as answer:  # noqa: S310
+            return dict(json.load(answer))
+    except urllib.error.HTTPError as error:
+        raise Failure(f"{method} {path}: {error.read().decode()[:500]}") from None
+
+
+def main(job: str) -> int:
+    jobs: dict[str, Callable[[], str]] = {
+        "scheduled": back_up_if_used,
+        "backup": back_up,
+        "report": report,
+        "restore": restore,
+    }
+    # Process 1 of a container ignores a signal that has no handler.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    try:
+        answer, code = jobs[job](), 0
+    except (Failure, OSError) as error:
+        answer, code = str(error), 1
+    sys.stdout.write(f"{answer}\n")
+    Path("/dev/termination-log").write_text(answer)
+    return code
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1]))
