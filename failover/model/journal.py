@@ -26,7 +26,7 @@ from failover.model.replication import Handover
 from failover.model.steps import Phase
 from failover.model.team_steps import StepDecision, StepResult
 from failover.model.values import value_type
-from failover.model.volume_backups import Backup
+from failover.model.volume_backups import VolumeBackup
 
 
 class RunState(StrEnum):
@@ -152,8 +152,8 @@ class StepDone:
     handover: Handover | None = later(None)
     """What a demoted database primary hands to its successor. It is journaled because the demoted member may forget it."""
     team_result: StepResult | None = later(None)
-    backup: Backup | None = later(None)
-    """What a volume Job has made or restored."""
+    backup: VolumeBackup | None = later(None)
+    """The backup that a volume Job has made or restored."""
 
 
 @value_type
@@ -402,7 +402,7 @@ class StepProgress:
     collided: bool = later(False)
     """In some attempt, another client changed the object between failover's read and its write."""
     team_result: StepResult | None = later(None)
-    backup: Backup | None = later(None)
+    backup: VolumeBackup | None = later(None)
     decisions: tuple[str, ...] = later(())
     """For an application's own step: its earlier failures, and what people decided, a sentence each."""
 
@@ -464,8 +464,8 @@ class Run:
 
     @property
     def committed(self) -> bool:
-        """Whether the run has, or may have, changed DNS or a primary, or moved a single writer. Such a run continues to its
-        end even if its source recovers.
+        """Whether the run has, or may have, changed DNS or a primary, or moved a single writer. Such a run continues to
+        its end even if its source recovers.
         """
         return self.dns_written or self.role_written or self.promoted or self._has_moved_a_writer()
 

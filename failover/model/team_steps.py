@@ -11,7 +11,7 @@ from failover.model.codec import digest, later
 from failover.model.ids import ApplicationName, ClusterName, StepId
 from failover.model.phase import Phase
 from failover.model.values import replace, value_type
-from failover.model.volume_backups import Backup
+from failover.model.volume_backups import VolumeBackup
 
 JOB_TIMEOUT_S = 300.0
 JOB_NAME_MAX = 63
@@ -41,7 +41,9 @@ class MoveKind(StrEnum):
 
 
 class VolumeJob(StrEnum):
-    """What a step does for a workload with `volumes: restored`. Its answer is checked, and no person can stand in for it."""
+    """The kind of Job for a workload with `volumes: restored`. Its answer is checked, and no person can stand in for
+    it.
+    """
 
     BACKUP = "backup"
     RESTORE = "restore"
@@ -163,8 +165,8 @@ class TeamStep:
     """How often the step has begun again because a cleanup had undone it."""
     job_was_sent: bool = later(False)
     """An earlier run created this attempt's Job, or may have. It is read, and never created again."""
-    backup: Backup | None = later(None)
-    """What a restore or check reads. None if a backup step among its `needs` makes that."""
+    backup: VolumeBackup | None = later(None)
+    """The backup that a restore or check reads. None if a backup step among its `needs` makes it."""
     needs: tuple[StepId, ...] = ()
     reason: str = ""
 

@@ -1,8 +1,10 @@
-"""Which cluster has the current data of a workload with `volumes: restored`, and which backup another cluster would restore.
+"""Which cluster has the current data of a workload with `volumes: restored`, and which backup another cluster would
+restore.
 
-That cluster is the *holder*. Only its backups count, and only those that began after it got the data (I69). For example, `east`
-is lost at 12:00, and `west` restores east's backup of 11:58. At 12:30 `east` returns with *old data*, and backs that up. This
-backup is the newest of all, but never counts, not even after the failback has made `east` the holder again.
+That cluster is the *holder*. Only its backups count, and only those that began after it got the data (I69). For
+example, `east` is lost at 12:00, and `west` restores east's backup of 11:58. At 12:30 `east` returns with *old data*,
+and backs that up. This backup is the newest of all, but never counts, not even after the failback has made `east` the
+holder again.
 """
 
 from collections.abc import Collection, Mapping
@@ -14,7 +16,7 @@ from failover.model.ids import ClusterName, RunId
 from failover.model.policy import WorkloadRef
 from failover.model.text import join_abbreviated
 from failover.model.values import value_type
-from failover.model.volume_backups import CLOCK_SKEW_S, UNREAD_REPORT, Backup, BackupReport
+from failover.model.volume_backups import CLOCK_SKEW_S, UNREAD_REPORT, BackupReport, VolumeBackup
 
 
 class VolumeTransfer(StrEnum):
@@ -36,7 +38,7 @@ class VolumeMove:
     source: ClusterName
     target: ClusterName
     transfer: VolumeTransfer
-    backup: Backup | None = None
+    backup: VolumeBackup | None = None
     discards: bool = False
 
 
@@ -44,14 +46,15 @@ class VolumeMove:
 class VolumeRecord:
     """What the runs up to `run` say about a workload's data.
 
-    `since`: when the holder got it, from the backup `restored`. `old_data`: the clusters with writes that the holder may lack.
-    `downtime_s`: of the last move that lost nothing. `stopped_replicas`: what a run has stopped, and started nowhere.
+    `since`: when the holder got it, from the backup `restored`. `old_data`: the clusters with writes that the holder
+    may lack. `downtime_s`: of the last move that lost nothing. `stopped_replicas`: what a run has stopped, and started
+    nowhere.
     """
 
     run: RunId
     holder: ClusterName
     since: datetime | None = None
-    restored: Backup | None = None
+    restored: VolumeBackup | None = None
     old_data: frozenset[ClusterName] = frozenset()
     downtime_s: float | None = None
     stopped_replicas: int = 0
@@ -61,14 +64,14 @@ class VolumeRecord:
 class RecoveryPoint:
     """The backup that a standby would restore, or why there is none. `is_unknown`: the standby could not be asked."""
 
-    backup: Backup | None = None
+    backup: VolumeBackup | None = None
     problem: str = ""
     is_unknown: bool = False
 
 
 @value_type
 class VolumeState:
-    """One workload's data. `holder` is None if the workload runs nowhere or in several clusters, and no run says more."""
+    """One workload's data. `holder` is None unless a run names it, or the workload runs in one cluster."""
 
     holder: ClusterName | None
     running: frozenset[ClusterName] = frozenset()
@@ -77,6 +80,8 @@ class VolumeState:
     reports: Mapping[ClusterName, BackupReport] = field(default_factory=dict)
     restore_s: float | None = None
     """How long the latest restore took, in a move or a drill."""
+    unread: tuple[ClusterName, ...] = ()
+    """The clusters in which the workload was never read."""
     claims: tuple[str, ...] = ()
     """The workload's claims in the holder."""
 
@@ -96,6 +101,9 @@ class VolumeState:
         report = self.report_of(standby)
         if report.unread or report.problem:
             return RecoveryPoint(problem=report.unread or report.problem, is_unknown=bool(report.unread))
+        if self.holder is None and self.unread:
+            why = f"the workload has not been read in {join_abbreviated(self.unread)}"
+            return RecoveryPoint(problem=why, is_unknown=True)
         if self.holder is None:
             where = f"runs in {join_abbreviated(sorted(self.running))}" if self.running else "runs nowhere"
             return RecoveryPoint(
@@ -111,7 +119,7 @@ class VolumeState:
             )
         return RecoveryPoint(backup=newest)
 
-    def _is_current(self, backup: Backup) -> bool:
+    def _is_current(self, backup: VolumeBackup) -> bool:
         record = self.record
         if record is None or record.since is None:
             return backup.cluster == self.holder

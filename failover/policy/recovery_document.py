@@ -23,7 +23,9 @@ def _at_least_a_second(seconds: float) -> float:
 
 
 class RecoveryDocument(Document):
-    """The Jobs that copy a workload's volumes (docs/guides/volumes.md). Each is `NAMESPACE/NAME` of a CronJob in all its clusters."""
+    """The Jobs that copy a workload's volumes (docs/guides/volumes.md). Each is `NAMESPACE/NAME` of a CronJob in all
+    its clusters.
+    """
 
     rpo: Annotated[Duration, AfterValidator(_at_least_a_second)] = Field(
         description="Recovery point objective: how old the newest backup may be. Allow about three backup intervals."
@@ -39,7 +41,8 @@ class RecoveryDocument(Document):
     )
     check: TemplateName | None = Field(
         None,
-        description="A suspended CronJob that restores a backup and checks it. A standby drill gives it scratch volumes.",
+        description="A suspended CronJob that restores a backup and checks it. "
+        "A standby drill gives it scratch volumes.",
     )
     timeout: Annotated[Duration, AfterValidator(_at_least_a_second)] = Field(
         1800.0,

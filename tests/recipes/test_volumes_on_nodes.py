@@ -23,7 +23,7 @@ from tests.recipes.wiki import BACKUP_INTERVAL_S, CLAIMS, Wiki, prepare_rig, rep
 BOTH = "--application wiki --application notes"
 DRAIN = f"failover drain region/east {BOTH} --reason maintenance"
 DRILL = "failover drill run nightly"
-FAILED, REFUSED = 3, 4
+FAILED, REFUSED, PARTIAL = 3, 4, 5
 
 
 def add_wikis(fleet: Fleet) -> list[Wiki]:
@@ -106,7 +106,8 @@ def test_a_drill_restores_into_scratch_claims_and_fails_with_the_check(wikis: li
     sees_backup = "ls /data/*/records/* >/dev/null && ! ls /data/*/old"
     with notes.changed(west, "check-backup", "containers/0/command/2", sees_backup):
         drill(0)
-    with wiki.changed(west, "check-backup", "containers/0/command/2", "echo the index is damaged; exit 1"):
+    fails = "echo the index is damaged >/dev/termination-log; exit 1"
+    with wiki.changed(west, "check-backup", "containers/0/command/2", fails):
         assert "the index is damaged" in drill(FAILED)
     for each in wikis:
         assert_runs_only_in(each, each.east, west)
@@ -154,46 +155,7 @@ def test_a_drain_whose_leader_is_killed_and_its_failback_lose_nothing(wikis: lis
         assert wiki.lacking_in(east) == known
         assert regions_in_order(wiki, began)[-2:] == ["west", "east"]
         assert len(regions_in_order(wiki, began)) <= 3
-    print(f"Pages: {[page.title for page in fleet.pages(began) if page.event == 'firing']}")
-
-
-def test_a_wrong_path_and_an_empty_repository_never_yield_a_running_wiki(wikis: list[Wiki]) -> None:
-    wiki, notes = wikis
-    fleet, east, west, began = wiki.fleet, wiki.east, wiki.west, time.time()
-    old_files, lacking = [each.files(west) for each in wikis], [each.lacking_in(east) for each in wikis]
-    notes.create_repository("empty")
-
-    def misdirect(cron_job: str) -> ExitStack:
-        changes = ExitStack()
-        for each, path in ((wiki, "wrong"), (notes, "empty")):
-            variable = {"name": "RESTIC_REPOSITORY", "value": repository(path)}
-            changes.enter_context(each.changed(west, cron_job, "containers/0/env/-", variable))
-        return changes
-
-    # Only the restore is misdirected, so nothing warns before the writers have stopped.
-    wait_until_allowed(fleet, DRAIN)
-    with misdirect("restore"):
-        said = " ".join(type_and_show(fleet, DRAIN, FAILED).split())
-    assert "repository does not exist" in said
-    assert "no complete backup" in said
-    failed_at = time.time()
-
-    with misdirect("report-backups"):
-        for each in wikis:
-            each.wait_for_writes(east, failed_at)
-            print(f"The failed drain paused {each.name} for {each.wait_for_writes(east, began):.0f} s.")
-        fleet.wait_for("both problems", lambda: all(each.status_in(west).get("problem") for each in wikis))
-        print(fleet.laptop.type("failover status"))
-        late = [entry for entry in fleet.status()["conditions"] if entry["code"] == "backup-late"]
-        assert all(each.name in json.dumps(late) for each in wikis)
-        refused_at = time.time()
-        type_and_show(fleet, DRAIN, REFUSED)
-    for each in wikis:
-        assert_runs_only_in(each, east, west)
-        assert each.jobs(east, "backup", refused_at) == []
-        assert regions_in_order(each, began) == ["east"]
-    assert [each.files(west) for each in wikis] == old_files
-    assert [each.lacking_in(east) for each in wikis] == lacking
+    assert [page for page in fleet.pages(began) if "wiki" in page.title or "notes" in page.title] == []
 
 
 def accept_loss_as_offered(wiki: Wiki, lost_at: float) -> None:
@@ -207,7 +169,7 @@ def accept_loss_as_offered(wiki: Wiki, lost_at: float) -> None:
     pause_s = wiki.wait_for_writes(west, lost_at)
     lost = wiki.lacking_in(west)
     print(
-        f"{wiki.name}: offered {offered_at - lost_at:.0f} s after the loss, and down for {pause_s:.0f} s. The point "
+        f"{wiki.name}: accepted {offered_at - lost_at:.0f} s after the loss, and down for {pause_s:.0f} s. The point "
         f"was {lost_at - point:.0f} s before the loss; {len(lost)} of {len(wiki.client.writes())} records were lost."
     )
     assert [write for write in lost if write.at < point] == []
@@ -267,3 +229,43 @@ def test_the_loss_of_east_its_return_with_old_data_and_the_failback(wikis: list[
         assert_runs_only_in(wiki, east, west)
         assert wiki.lacking_in(east) == known
         assert regions_in_order(wiki, lost_at) == ["west", "east"]
+
+
+def test_a_wrong_path_and_an_empty_repository_never_yield_a_running_wiki(wikis: list[Wiki]) -> None:
+    """It comes last, because the failed drain leaves a page open."""
+    wiki, notes = wikis
+    fleet, east, west, began = wiki.fleet, wiki.east, wiki.west, time.time()
+    old_files, lacking = [each.files(west) for each in wikis], [each.lacking_in(east) for each in wikis]
+    notes.create_repository("empty")
+
+    def misdirect(cron_job: str) -> ExitStack:
+        changes = ExitStack()
+        for each, path in ((wiki, "wrong"), (notes, "empty")):
+            variable = {"name": "RESTIC_REPOSITORY", "value": repository(path)}
+            changes.enter_context(each.changed(west, cron_job, "containers/0/env/-", variable))
+        return changes
+
+    # Only the restore is misdirected, so nothing warns before the writers have stopped.
+    wait_until_allowed(fleet, DRAIN)
+    with misdirect("restore"):
+        said = " ".join(type_and_show(fleet, DRAIN, PARTIAL).split())
+    assert "repository does not exist" in said
+    assert "no complete backup" in said
+    failed_at = time.time()
+
+    with misdirect("report-backups"):
+        for each in wikis:
+            each.wait_for_writes(east, failed_at)
+            print(f"The failed drain paused {each.name} for {each.wait_for_writes(east, began):.0f} s.")
+        fleet.wait_for("both problems", lambda: all(each.status_in(west).get("problem") for each in wikis))
+        print(fleet.laptop.type("failover status"))
+        late = [entry for entry in fleet.status()["conditions"] if entry["code"] == "backup-late"]
+        assert all(each.name in json.dumps(late) for each in wikis)
+        refused_at = time.time()
+        type_and_show(fleet, DRAIN, REFUSED)
+    for each in wikis:
+        assert_runs_only_in(each, east, west)
+        assert each.jobs(east, "backup", refused_at) == []
+        assert regions_in_order(each, began) == ["east"]
+    assert [each.files(west) for each in wikis] == old_files
+    assert [each.lacking_in(east) for each in wikis] == lacking

@@ -5,12 +5,12 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from failover.model.ids import ClusterName, RunId
-from failover.model.volume_backups import Backup, BackupReport, backup_made, backups_in, bytes_restored
+from failover.model.volume_backups import BackupReport, VolumeBackup, backup_made, backups_in, bytes_restored
 from failover.model.volumes import VolumeRecord, VolumeState, locate_data
 
 EAST, WEST = ClusterName("east"), ClusterName("west")
 NOON = datetime(2027, 1, 5, 12, tzinfo=UTC)
-BACKUP = Backup(cluster=EAST, id="4f2a", recovery_point=NOON)
+BACKUP = VolumeBackup(cluster=EAST, id="4f2a", recovery_point=NOON)
 ANSWER = '{"cluster":"east","id":"4f2a","recoveryPoint":"2027-01-05T12:00:00Z"}'
 
 
@@ -91,3 +91,9 @@ def test_claims_that_the_restore_does_not_mount_are_named() -> None:
     data = VolumeState(holder=EAST, reports=reports, claims=("data-0", "data-1"))
     assert "leaves out data-1," in data.unrestored_claims(WEST)
     assert data.unrestored_claims(EAST) == ""
+
+
+def test_a_workload_that_was_not_read_is_not_said_to_run_nowhere() -> None:
+    data = VolumeState(holder=None, reports={WEST: BackupReport(backups=(BACKUP,))}, unread=(EAST,))
+    point = data.recovery_point(WEST, NOON)
+    assert (point.is_unknown, point.problem) == (True, "the workload has not been read in east")

@@ -92,7 +92,11 @@ class VolumeRows:
         self, workload: WorkloadRef, data: VolumeState, points: dict[ClusterName, RecoveryPoint], rpo_s: float
     ) -> LateBackups | None:
         now, spell = self._context.now(), self._spells.get(workload)
-        late = {name: why for name, point in points.items() if (why := _why_late(point, rpo_s, now.wall))}
+        late = {
+            name: why
+            for name, point in points.items()
+            if (why := _why_late(point, rpo_s, now.wall) or data.unrestored_claims(name))
+        }
         # A new leader goes on with its predecessor's warning.
         confirm_s = CONFIRM_S if workload in self._judged else 0.0
         self._judged.add(workload)
@@ -141,9 +145,10 @@ def _by_reason(late: dict[ClusterName, str]) -> str:
 
 
 def _place(cluster: ClusterName, data: VolumeState, point: RecoveryPoint) -> VolumePlace:
+    role = WRITER if cluster == data.holder else OLD_DATA if cluster in data.old_data else STANDBY
     return {
         "cluster": cluster,
-        "role": WRITER if cluster == data.holder else OLD_DATA if cluster in data.old_data else STANDBY,
+        "role": role if data.holder else "unknown",
         "safe_until": to_plain(point.backup.recovery_point) if point.backup else None,
         "backup": point.backup.id if point.backup else None,
         "problem": point.problem,

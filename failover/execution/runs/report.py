@@ -37,7 +37,7 @@ from failover.model.step_rows import StepRow
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.text import join_abbreviated, short_duration
 from failover.model.values import value_type
-from failover.model.volume_backups import Backup
+from failover.model.volume_backups import VolumeBackup
 from failover.model.volumes import VolumeMove
 
 
@@ -77,15 +77,16 @@ class RecordCounts:
 
 @value_type
 class RestoredVolumes:
-    """What became of one workload with `volumes: restored`.
+    """The result of a run's move of one workload with `volumes: restored`.
 
     `backup`: the one that it has started with; None if it has not. `downtime_s`: None unless the run has stopped it.
-    `lost_s`: the seconds of lost writes, from the backup's recovery point. It is an upper bound, and 0 after a last backup.
+    `lost_s`: the seconds of lost writes, from the backup's recovery point. It is an upper bound, and 0 after a last
+    backup.
     """
 
     workload: str
     target: str
-    backup: Backup | None
+    backup: VolumeBackup | None
     downtime_s: float | None
     lost_s: float | None
     sentence: str

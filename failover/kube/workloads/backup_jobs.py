@@ -18,7 +18,7 @@ def has_ended(job: RawObject) -> bool:
 
 
 def newest_job_of(cron_job: RawObject, jobs: Iterable[RawObject]) -> RawObject | None:
-    """The CronJob's newest Job that has ended, or else its newest. `kubectl create job --from` also makes it the owner."""
+    """The CronJob's newest Job that has ended, or else its newest. That may come from `kubectl create job`."""
     uid = cron_job["metadata"]["uid"]
     own = [
         job
@@ -29,7 +29,9 @@ def newest_job_of(cron_job: RawObject, jobs: Iterable[RawObject]) -> RawObject |
 
 
 def running_jobs(jobs: Iterable[RawObject], step_name: str) -> tuple[str, ...]:
-    """The names of a step's Jobs that have not ended. A name is the step's, which may be cut short, a key and an attempt."""
+    """The names of a step's Jobs that have not ended. A name is the step's, which may be cut short, a key and an
+    attempt.
+    """
     name_prefix = job_name_of(step_name, "0" * 10, 1).rsplit("-", 2)[0]
     own = (job for job in jobs if STEP_JOB_LABEL in (job["metadata"].get("labels") or {}))
     names = (job["metadata"]["name"] for job in own if not has_ended(job))

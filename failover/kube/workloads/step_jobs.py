@@ -86,7 +86,9 @@ class StepJobs:
     async def _real_claim(self, namespace: str, name: str) -> RawObject:
         claim = await self._find(f"{_claims_path(namespace)}/{name}")
         if claim is None:
-            sentence = f"{self._target}: claim {namespace}/{plain(name)} does not exist, so nothing could be restored to it"
+            sentence = (
+                f"{self._target}: claim {namespace}/{plain(name)} does not exist, so a restore would fail"
+            )
             raise Rejected(sentence, target=self._target)
         return claim
 
@@ -252,7 +254,7 @@ def job_from(
 
 
 def report_from(cron_job: JobTemplate, job: StepJobState) -> BackupReport:
-    """What the newest Job of a report says. The text leaves out the Job's name, which changes with each run."""
+    """The backups that a report's newest Job lists, or its failure. No text has the Job's name, which changes."""
     if job.stage is not JobStage.SUCCEEDED:
         state = "has failed" if job.stage is JobStage.FAILED else "has not ended"
         return BackupReport(

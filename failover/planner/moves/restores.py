@@ -1,4 +1,5 @@
-"""Puts a backup and a restore in front of each start of a workload with `volumes: restored` in a cluster that lacks its data.
+"""Puts a backup and a restore in front of each start of a workload with `volumes: restored` in a cluster that lacks its
+data.
 
     stop in the source -> its pods are gone -> backup -> restore in the target -> start
 
@@ -35,12 +36,16 @@ def with_restores(fleet: FleetView, parts: Sequence[ApplicationSteps]) -> list[A
     if not fleet.snapshot.volumes:
         return list(parts)
     applications = {application.name: application for application in fleet.policy.applications}
-    return [
-        _with_restores(fleet, applications[part.plan.application], part)
-        if part.plan.application in applications
-        else part
-        for part in parts
-    ]
+    completed = []
+    for part in parts:
+        application = applications.get(part.plan.application)
+        if application is None or not application.restored_workloads:
+            completed.append(part)
+        else:
+            completed.append(
+                _with_old_pods_stopped(fleet, _with_restores(fleet, application, part), application)
+            )
+    return completed
 
 
 def _with_restores(fleet: FleetView, application: Application, part: ApplicationSteps) -> ApplicationSteps:
@@ -64,6 +69,28 @@ def _with_restores(fleet: FleetView, application: Application, part: Application
         return part
     plan = replace(part.plan, volumes=tuple(moves), notes=(*part.plan.notes, *notes))
     return replace(part, plan=plan, steps=_tied(fleet, application, part.steps, added, moves))
+
+
+def _with_old_pods_stopped(
+    fleet: FleetView, part: ApplicationSteps, application: Application
+) -> ApplicationSteps:
+    """A person's failback stops the pods on old data in a returning standby. Their volumes stay as they are."""
+    if not (fleet.returns and fleet.request.by_person) or part.plan.left_out:
+        return part
+    targets = {(move.workload, move.target) for move in part.plan.volumes}
+    stops = [
+        Resize.of(cluster, state, 0, "these pods have old data")
+        for workload in application.restored_workloads
+        if (data := fleet.snapshot.volumes.get(workload.ref))
+        for cluster in sorted(fleet.sources & data.old_data)
+        if (workload.ref, cluster) not in targets
+        if (state := fleet.read_state(cluster, workload.ref)) and state.wanted
+    ]
+    notes = (f"{stop.workload} stops in {stop.cluster}, whose volumes keep their old data" for stop in stops)
+    steps = Builder(application=application.name).move_writer(stops, (), ())
+    return replace(
+        part, plan=replace(part.plan, notes=(*part.plan.notes, *notes)), steps=(*steps, *part.steps)
+    )
 
 
 def _starts(steps: Sequence[Step]) -> list[ScaleStep]:
@@ -121,8 +148,9 @@ def _refusal(
         job = report.restoring[0]
         return Refusal(
             code=RESTORE_RUNS,
-            sentence=f"Job {job} may still write to the volumes of {ref} in {target}. Wait for its end, or stop it there "
-            f"with `kubectl -n {template.namespace} delete job {job} --cascade=foreground`",
+            sentence=f"Job {job} may still write to the volumes of {ref} in {target}. "
+            "Wait for its end, or stop it there with "
+            f"`kubectl -n {template.namespace} delete job {job} --cascade=foreground`",
         )
     if move.transfer is VolumeTransfer.REPORTED_BACKUP and move.backup is None:
         why = data.recovery_point(target, fleet.snapshot.now.wall).problem
@@ -132,8 +160,9 @@ def _refusal(
     if move.discards and not fleet.request.discards:
         sentence = f"{old_data_sentence(ref, target)}. Save the files that you need, then add --discard"
         return Refusal(code=DISCARD, sentence=sentence)
-    if move.transfer is VolumeTransfer.LAST_BACKUP and not report.backups:
-        why = report.unread or report.problem or "its report lists no backup"
+    why = "" if report.backups else report.unread or report.problem or "its report lists no backup"
+    why = why or data.unrestored_claims(target)
+    if move.transfer is VolumeTransfer.LAST_BACKUP and why:
         unproven = Refusal(
             code=BACKUP_UNPROVEN,
             sentence=f"{ref} is not stopped, because {target} may be unable to restore it: {why}",
@@ -243,6 +272,7 @@ def _notes(fleet: FleetView, workload: Workload, data: VolumeState, move: Volume
                 f"{move.source} answers, so without --accept-loss a last backup would keep all writes"
             )
         return notes
+    keeps = "keeps its other claims" if data.unrestored_claims(move.target) else "loses no write"
     if last_downtime_s is not None:
         estimate = f"its last move took {short_duration(last_downtime_s)}"
     else:
@@ -252,5 +282,5 @@ def _notes(fleet: FleetView, workload: Workload, data: VolumeState, move: Volume
         )
     return [
         *notes,
-        f"{ref} loses no write, but is down while it is backed up, restored and started (downtime: {estimate})",
+        f"{ref} {keeps}, but is down while it is backed up, restored and started (downtime: {estimate})",
     ]

@@ -1,7 +1,9 @@
-"""Checks an Application's `steps`, and its workloads' `recovery`, against the rest of the policy. `step_document.py` checks each step alone.
+"""Checks an Application's `steps`, and its workloads' `recovery`, against the rest of the policy. `step_document.py`
+checks each step alone.
 
-Clients must not overtake a step that has to precede them. Failovers, drains and failbacks wait for such a step. Suspensions,
-rebalancing and a provider's health checks do not: it is an error if they are certain to act first, and a warning if they may.
+Clients must not overtake a step that has to precede them. Failovers, drains and failbacks wait for such a step.
+Suspensions, rebalancing and a provider's health checks do not: it is an error if they are certain to act first, and a
+warning if they may.
 """
 
 from collections.abc import Iterator, Sequence
@@ -92,8 +94,9 @@ def _check_recoveries(item: Parsed, known: KnownNames, prepared: set[str]) -> It
         findings = [finding for template in templates for finding in _namespace_findings(template.namespace)]
         if not spec.dns or any(any(_provider_moves(name, known, prepared)) for name in spec.dns):
             sentence = (
-                "a lost cluster returns with its old data and passes health checks, so a load balancer or DNS provider may "
-                "send it clients: let only failover publish the application, or disable that cluster there after a loss"
+                "a lost cluster returns with its old data and passes health checks, so a load balancer or DNS "
+                "provider may send it clients: let only failover publish the application, or "
+                "disable that cluster there after a loss"
             )
             findings.append((sentence, True))
         for sentence, warning in dict.fromkeys(findings):
