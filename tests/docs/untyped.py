@@ -67,6 +67,18 @@ RUN_ELSEWHERE = {
         "failover evacuate region/east --application wiki --accept-loss --override single-writer",
         "failover failback region/east --discard",
     ),
+    "It needs Velero on real nodes. tests/recipes/test_velero_on_nodes.py types it.": (
+        "kubectl --context east create -f locations.yaml",
+        (
+            "kubectl --context east -n velero patch backupstoragelocation wiki-east --type merge "
+            """-p '{"spec":{"accessMode":"ReadWrite"}}'"""
+        ),
+        "kubectl --context east apply -f objects.yaml",
+        (
+            "kubectl --context east -n wiki-recovery create configmap recipe --from-file jobs.py "
+            "--from-literal CLUSTER=east"
+        ),
+    ),
     "It needs an installation. tests/install or tests/e2e types it.": (
         "failover uninstall --with-data",
         "failover install --restore backup",
