@@ -95,7 +95,8 @@ class StepFleet(DatabaseFleet):
                 )
 
     def _deploy(self, application: Application) -> None:
-        if application.beside or (application.dns[:1] and application.dns[0].publish is Publish.ALL):
+        is_everywhere = application.dns[:1] and application.dns[0].publish is Publish.ALL
+        if application.beside or (is_everywhere and not application.restored_workloads):
             super()._deploy(application)
             return
         for name in CLUSTERS:

@@ -8,6 +8,7 @@ from failover.model.errors import Refused
 from failover.model.journal import RunState
 from failover.model.observation import Outcome
 from failover.model.values import replace
+from failover.model.zones import Publish
 from tests.support.database_fleet import NORTH, SOUTH, WEST
 from tests.team_steps.stage import StepFleet
 from tests.team_steps.stage import play as play_steps
@@ -160,3 +161,38 @@ def test_a_plain_single_writer_whose_api_server_answers_is_stopped_before_it_sta
     shop, ledger = policy.applications
     plain = replace(shop, workloads=(replace(shop.workloads[0], recovery=None),))
     play_steps(story, replace(policy, applications=(plain, ledger)))
+
+
+def test_the_writer_restarts_if_the_failback_cannot_stop_the_old_pod() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fleet.lose(NORTH)
+        await fleet.finish("evacuation", **AFTER_LOSS)
+        await fleet.revive(NORTH)
+        await fleet.clock.sleep(60)
+        await fleet.begin("failback", discard=True)
+        fleet.kill(NORTH)
+        await fleet.until(lambda: SOUTH not in fleet.running(), seconds=30, step=0.1)
+        await fleet.until_idle()
+        assert SOUTH in fleet.running()
+        assert fleet.published() == [SOUTH]
+
+    play(story)
+
+
+def test_the_failback_of_a_standby_with_old_data_does_not_plan_to_publish_it() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fleet.lose(NORTH)
+        await fleet.finish("evacuation", **AFTER_LOSS)
+        await fleet.revive(NORTH)
+        await fleet.clock.sleep(100)
+        await fleet.lose(SOUTH)
+        await fleet.finish("evacuation", "region/south", discard=True, **AFTER_LOSS)
+        await fleet.revive(SOUTH)
+        await fleet.clock.sleep(60)
+        assert (await fleet.finish("failback", "region/south")).state is RunState.DONE
+        assert fleet.running() == fleet.published() == [NORTH]
+
+    shop, ledger = POLICY.applications
+    workload = replace(shop.workloads[0], placement=shop.workloads[0].placement[:2])
+    shop = replace(shop, workloads=(workload,), dns=(replace(shop.dns[0], publish=Publish.ALL),))
+    play(story, replace(POLICY, applications=(shop, ledger)))

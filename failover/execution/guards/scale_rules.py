@@ -99,7 +99,7 @@ def _single_writer_refusals(change: ScaleChange, run: Run, situation: GuardConte
             "single-writer",
             f"{change.workload} is a single writer (it must never run in two places), so automation does not move it",
         )
-    if change.after <= change.before:
+    if change.after <= change.before or _restarts_on_current_data(change, run):
         return
     unproven = [
         step_name(step)
@@ -116,6 +116,21 @@ def _single_writer_refusals(change: ScaleChange, run: Run, situation: GuardConte
             "pods may still be running in another cluster",
             *unproven,
         )
+
+
+def _restarts_on_current_data(change: ScaleChange, run: Run) -> bool:
+    """Whether a move of volumes gives the workload back to its source, and has started it nowhere else.
+
+    A pod on old data in the target may still run then, as it did before the move. It gets no clients (I70).
+    """
+    moves = (move for part in run.plan.applications for move in part.volumes)
+    return any(
+        (move.workload, move.source) == (change.workload, change.cluster) for move in moves
+    ) and not any(
+        step.after > step.before and run.steps[step.id].may_have_applied
+        for step in run.plan.scales
+        if step.workload == change.workload and step.cluster != change.cluster
+    )
 
 
 def _is_single_writer(workload: WorkloadRef, situation: GuardContext) -> bool:

@@ -141,6 +141,7 @@ def _duty(
         returns
         and found is TrafficDuty.EMPTY
         and not application.together
+        and not _has_old_data(fleet, application, cluster)  # then its own old pod answers the probe
         and fleet.application_serves(application.name, cluster)
     ):
         # Before the move, its clients were served by the replicas of other clusters.
@@ -170,6 +171,11 @@ def _duty(
         if away or behind or unjudged or not _takes_clients(fleet, cluster)
         else TrafficDuty.SERVES
     )
+
+
+def _has_old_data(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    states = (fleet.snapshot.volumes.get(workload.ref) for workload in application.restored_workloads)
+    return any(data is not None and cluster in data.old_data for data in states)
 
 
 def _counts_and_states(
