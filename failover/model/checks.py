@@ -136,6 +136,8 @@ class CheckScope:
     """The clusters of its placement that none of its DNS names lists, and that get no checks."""
     certificate_due: frozenset[str] = frozenset()
     """The hosts of new DNS names that have had their time to get a certificate."""
+    is_down_as_planned: bool = False
+    """A move has stopped it to copy its volumes, so failed requests to its DNS names are no fault."""
 
 
 CheckScopes = Mapping[ApplicationName, CheckScope]

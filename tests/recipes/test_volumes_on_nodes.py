@@ -214,6 +214,9 @@ def test_the_loss_of_east_its_return_with_old_data_and_the_failback(wikis: list[
 
     # Without new backups of west, the old site's late backup becomes the newest in the repository.
     for wiki in wikis:
+        fleet.wait_for(
+            "a first backup of west", lambda wiki=wiki: wiki.reported_at(west).get("west", 0.0) > lost_at
+        )
         wiki.suspend_backups(west, True)
     returned_at = time.time()
     east.start()

@@ -13,7 +13,8 @@ from tests.support.database_fleet import NORTH, SOUTH
 from tests.team_steps.test_screens import open_pages, status_of, status_text
 from tests.volumes.stage import VolumeFleet, play, with_volumes
 
-POLICY = replace(with_volumes(data_probe=DataProbe(path="/healthz")), notifiers=(PAGER,))
+POLICY = replace(with_volumes(data_probe=DataProbe(path="/healthz"), rto_s=900.0), notifiers=(PAGER,))
+"""With an `rto`, the vantages also send requests through DNS all the time."""
 
 
 @pytest.fixture(autouse=True)
@@ -54,5 +55,20 @@ def test_the_loss_of_the_source_during_the_downtime_pages() -> None:
         fleet.kill(NORTH)
         await fleet.until(lambda: "--accept-loss" in status_text(fleet), seconds=200, step=10)
         assert open_pages(fleet)
+
+    play(story, POLICY)
+
+
+def test_requests_that_fail_between_the_start_and_the_change_of_dns_are_no_fault() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fleet.begin("drain")
+        (zone,) = fleet.zones.values()
+        zone.primary.stopped = True
+        await fleet.until(lambda: fleet.running() == [SOUTH], seconds=60, step=0.5)
+        for _ in range(6):
+            await fleet.clock.sleep(5)
+            assert "clients-fail" not in fleet.conditions()
+        zone.primary.stopped = False
+        await fleet.until_published(SOUTH)
 
     play(story, POLICY)

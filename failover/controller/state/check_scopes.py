@@ -9,7 +9,7 @@ from itertools import islice
 
 from failover.controller.state.context import Context
 from failover.controller.state.new_names import overdue_hosts
-from failover.controller.state.stopped import stops_or_starts
+from failover.controller.state.stopped import is_down_for_volumes, stops_or_starts
 from failover.controller.status.published import published_clusters
 from failover.model.checks import CheckScope
 from failover.model.ids import ApplicationName, ClusterName
@@ -48,7 +48,8 @@ class ScopeFinder:
             for one in policy.applications
             if one.name in history.first_publications
         }
-        inputs = (history, policy, knative, starting, self._published, workloads, due)
+        down = {name for name in starting if is_down_for_volumes(context, policy.application(name))}
+        inputs = (history, policy, knative, starting, down, self._published, workloads, due)
         if inputs != self._inputs:
             self._scopes = {
                 one.name: _check_scope(
@@ -61,6 +62,8 @@ class ScopeFinder:
             }
             for name, hosts in due.items():
                 self._scopes[name] = replace(self._scopes[name], certificate_due=hosts)
+            for name in down:
+                self._scopes[name] = replace(self._scopes[name], is_down_as_planned=True)
         self._inputs = inputs  # even if equal: the same objects compare faster
         return self._scopes
 

@@ -202,7 +202,8 @@ class Services:
         """The evidence for these clusters, and for any other at which requests through DNS fail. `findings`: those known already."""
         checks, judgement = self._from.checks, self._from.judgement
         serving, published = checks.duty(name).serving, self._published.get(name)
-        through_dns = dict(checks.failures_by_name(name))
+        is_down_as_planned = checks.duty(name).is_down_as_planned
+        through_dns = {} if is_down_as_planned else dict(checks.failures_by_name(name))
         if lost := [one for one in through_dns if self._is_down(name, one)]:
             through_dns = dict(checks.failures_by_name(name, lost))
         if not (clusters := dict.fromkeys((*clusters, *through_dns))):
@@ -220,7 +221,7 @@ class Services:
                 cluster_verdict=self._believed(name, judgement.of_cluster(cluster)),
                 verdict=self._verdict(name, cluster),
                 through_dns=through_dns.get(cluster),
-                traffic=self._from.traffic.finding(name, cluster),
+                traffic=None if is_down_as_planned else self._from.traffic.finding(name, cluster),
                 cached=(name, cluster) in cached,
                 own=own,
                 empty=(name, cluster) in self._empty,
