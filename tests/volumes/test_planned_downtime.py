@@ -72,3 +72,18 @@ def test_requests_that_fail_between_the_start_and_the_change_of_dns_are_no_fault
         await fleet.until_published(SOUTH)
 
     play(story, POLICY)
+
+
+def test_a_pod_that_starts_slowly_pages_nobody() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        fleet.clusters[SOUTH].ready_s = 100.0
+        await fleet.begin("drain")
+        await fleet.until(lambda: fleet.running() == [SOUTH], seconds=60, step=0.5)
+        await fleet.clock.sleep(80)
+        assert fleet.published() == [NORTH]
+        assert "OUTAGE" not in status_text(fleet)
+        await fleet.until_idle()
+        assert fleet.published() == [SOUTH]
+        assert [page.message.code for page in fleet.receivers.received if page.notified] == []
+
+    play(story, POLICY)

@@ -156,6 +156,10 @@ class DriftRows:
         self._found = found = find_drift(snapshot, context.policy)
         for application in context.policy.applications:
             desired, drift = found[application.name]
+            if application.restored_workloads and stops_or_starts(context, application):
+                # During a planned move, DNS names the stopped source, and then a target whose probes lag.
+                drift = tuple(difference for difference in drift if difference.code != "dead-address")
+                found[application.name] = desired, drift
             if (starved := self._shortages.follow(application, desired.starved)) != desired.starved:
                 found[application.name] = replace(desired, starved=starved), drift
         self._note_usual_replicas()
