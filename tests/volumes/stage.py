@@ -78,10 +78,10 @@ class VolumeFleet(StepFleet):
             await self.clock.sleep(1)
 
     def _fail_probes(self, without_pod: set[ClusterName]) -> None:
-        self.paths.clients.clear()
-        for name in without_pod:
-            self.break_for_clients("shop", name)
         if self.policy.applications[0].data_probe is not None:
+            self.paths.clients.clear()
+            for name in without_pod:
+                self.break_for_clients("shop", name)
             self.paths.applications.clear()
             self.paths.applications.update({("shop", name): Outcome.SERVER_ERROR for name in without_pod})
 

@@ -203,7 +203,7 @@ class Services:
         checks, judgement = self._from.checks, self._from.judgement
         serving, published = checks.duty(name).serving, self._published.get(name)
         is_down_as_planned = checks.duty(name).is_down_as_planned
-        through_dns = {} if is_down_as_planned else dict(checks.failures_by_name(name))
+        through_dns = dict(checks.failures_by_name(name))
         if lost := [one for one in through_dns if self._is_down(name, one)]:
             through_dns = dict(checks.failures_by_name(name, lost))
         if not (clusters := dict.fromkeys((*clusters, *through_dns))):

@@ -15,7 +15,7 @@ class SentChecks:
     """Never changes. `at_cluster`: the direct checks that send a request. `by_name`: the requests through DNS, by host."""
 
     def __init__(self, duty: CheckScope, definitions: Iterable[ProbeDefinition], *, has_probe: bool) -> None:
-        self._serving = duty.serving
+        self._serving, self._is_down_as_planned = duty.serving, duty.is_down_as_planned
         self.definitions = {
             check_key(host_of(one.name), one.subject.cluster, one.by_name is not None, has_probe): one
             for one in definitions
@@ -35,7 +35,7 @@ class SentChecks:
     def is_relevant(self, key: CheckKey) -> bool:
         """A request by name counts wherever it arrives. A probe does not count in a cluster that is meant to be empty."""
         if key.by_name:
-            return bool(self._serving) and key.host in self.by_name
+            return bool(self._serving) and not self._is_down_as_planned and key.host in self.by_name
         return key.cluster in self._serving and key in self.definitions
 
     def fresh_s(self, key: CheckKey) -> float:
