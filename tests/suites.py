@@ -71,6 +71,7 @@ LONG = (
     "remote/test_switch_commands.py",
     "remote/test_zone_commands.py::test_a_viewer_discovers_a_name",
     "servers/argo_rollouts/",
+    "sign_on/test_keycloak.py",
     "soak/",
     "simulation/replicated/test_replicated.py::test_a_store_that_acts_on_after_an_unknown_append",
     *(f"simulation/replicated/test_replicated.py::test_a_seed_holds[{seed}]" for seed in (5, 6, 7)),
@@ -95,6 +96,7 @@ NODES = (
     "recipes/test_volumes_on_nodes.py",
 )
 LABS = (
+    "sign_on/test_commands.py",
     "cli/test_following.py",
     "team_steps/test_commands.py",
     "cli/test_long_running.py",

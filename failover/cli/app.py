@@ -172,6 +172,13 @@ Overrides = Annotated[
         "--override", metavar="RULE", help="Override this safety rule, e.g. capacity-floor (repeatable)."
     ),
 ]
+SessionKeyFile = Annotated[
+    Path | None,
+    typer.Option(
+        "--session-key",
+        help="The key for single sign-on, the same on every controller. Default: session.key beside --tls-key.",
+    ),
+]
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")]
 WithData = Annotated[
     bool,

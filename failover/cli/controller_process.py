@@ -21,7 +21,14 @@ from typing import TYPE_CHECKING
 from failover.cli import exit_codes
 from failover.cli.controller_policy import PolicyOptions, await_stored_policy, require_no_pushed_policy
 from failover.cli.exit_codes import Stop
-from failover.cli.processes import PROCESS, listen_address, log_line, os_error_text, run_until_signal
+from failover.cli.processes import (
+    PROCESS,
+    listen_address,
+    log_line,
+    os_error_text,
+    run_until_signal,
+    session_key_file,
+)
 from failover.controller.adapters import OpenPorts, open_ports
 from failover.controller.assembly import Host, assemble
 from failover.controller.clock import SystemClock
@@ -40,6 +47,7 @@ from failover.web.credentials import read_token
 from failover.web.seeding import Seeding, explaining_first_sync
 from failover.web.served_certificate import ServedCertificate, is_expiry_urgent, warning_of
 from failover.web.server import Listeners
+from failover.web.sign_on import SignOn
 from failover.web.store_reads import StoreReads
 from failover.web.user_api import UserApi
 
@@ -67,6 +75,7 @@ class ControllerHostSettings:
     store: EtcdAddress | None = None
     certificate: Path | None = None
     backup_settings: Path | None = None
+    session_key: Path | None = None
 
 
 def run_controller(
@@ -85,6 +94,7 @@ def run_controller(
     member_certificate: Path | None = None,
     authority: Path | None = None,
     backup_settings: Path | None = None,
+    session_key: Path | None = None,
 ) -> None:
     """Run the controller until SIGTERM or Ctrl-C."""
     host, port = listen_address(listen) if listen else ("", 0)
@@ -108,6 +118,7 @@ def run_controller(
         store=store,
         certificate=certificate if served else None,
         backup_settings=backup_settings,
+        session_key=session_key_file(session_key, key),
     )
     _raise_open_file_limit()
     _exit_with_the_volume(state, around)
@@ -249,6 +260,7 @@ class ControllerProcess:
         )
         self._controller = assemble(ports.ports, policy, host)
         self._listeners: Listeners = Listeners(self._controller)
+        self._sign_on: SignOn = SignOn(self._controller.context, state, around.session_key)
 
     async def run(self, host: str, port: int, certificate: ServedCertificate | None) -> None:
         """Serve until cancelled, or until the store is detached or attached. A failing part ends the process, for its supervisor
@@ -257,7 +269,9 @@ class ControllerProcess:
         try:
             if certificate is not None:
                 await self._listen(host, port, certificate)
-            await self._controller.serve(self._serve_while_leader(), self._become_ready())
+            await self._controller.serve(
+                self._serve_while_leader(), self._become_ready(), self._sign_on.refresh_keys()
+            )
         finally:
             await self._listeners.close()
 
@@ -269,7 +283,11 @@ class ControllerProcess:
     def _causes(self, now: datetime) -> Iterator[Cause]:
         """Yield the listeners' problems and warnings about expiring etcd certificates."""
         around = self._around
-        for one in (*self._listeners.causes(now), *_expiring_certificates(around, now)):
+        for one in (
+            *self._listeners.causes(now),
+            *self._sign_on.causes(),
+            *_expiring_certificates(around, now),
+        ):
             if one.code == "certificate" and around.installed:
                 # Other controllers learn the sentence alone, so it has the command.
                 option = "--new-ca" if one.subject == CA else "--renew"
@@ -293,7 +311,9 @@ class ControllerProcess:
             ) from None
 
     async def _listen(self, host: str, port: int, certificate: ServedCertificate) -> None:
-        users = UserApi(self._controller, StoreReads(self._state, self._controller.ports.store))
+        users = UserApi(
+            self._controller, StoreReads(self._state, self._controller.ports.store), self._sign_on
+        )
         try:
             await self._listeners.serve_vantages(host, port, certificate, users)
         except OSError as error:

@@ -21,7 +21,10 @@ if TYPE_CHECKING:
 STATE_VARIABLE = "FAILOVER_STATE"
 POLICIES_VARIABLE = "FAILOVER_POLICIES"
 CONFIG_VARIABLE, CONTEXT_VARIABLE = "FAILOVER_CONFIG", "FAILOVER_CONTEXT"
-CLIENT_VARIABLES = ("FAILOVER_CONTROLLERS", "FAILOVER_TOKEN", "FAILOVER_CA", "FAILOVER_FLEET")
+CLIENT_VARIABLES = (
+    *("FAILOVER_CONTROLLERS", "FAILOVER_TOKEN", "FAILOVER_CA", "FAILOVER_FLEET"),
+    *("FAILOVER_ID_TOKEN", "FAILOVER_ID_TOKEN_FILE", "FAILOVER_GITHUB_AUDIENCE"),
+)
 """If any of these is set, even to "", the connection settings come from the environment.
 
 `FAILOVER_CA_FILE` is not listed, because a vantage reads it too.
@@ -104,16 +107,20 @@ def chosen_context() -> "ClientContext | None":
     """Return the selected client context, or None to work on local state. Raises Stop, LocalFault."""
     if (context := environment_context()) is not None:
         return context
-    name, files = (
-        os.environ.get(CONTEXT_VARIABLE, ""),
-        [Path(one) for one in os.environ.get(CONFIG_VARIABLE, "").split(":") if one],
-    )
-    default = default_client_file()
-    if not files and not name and (os.environ.get(STATE_VARIABLE) or not os.path.exists(default)):  # noqa: PTH110 - it never raises
+    name = os.environ.get(CONTEXT_VARIABLE, "")
+    is_chosen = name or os.environ.get(CONFIG_VARIABLE, "").strip(":")
+    if not is_chosen and (os.environ.get(STATE_VARIABLE) or not os.path.exists(default_client_file())):  # noqa: PTH110 - it never raises
         return None
     from failover.cli.client.client_file import read_context
 
-    return read_context(files or [default], name)
+    return read_context(client_files(), name)
+
+
+def client_files() -> list[Path]:
+    """The files in `$FAILOVER_CONFIG`, or else the default one."""
+    return [Path(name) for name in os.environ.get(CONFIG_VARIABLE, "").split(":") if name] or [
+        default_client_file()
+    ]
 
 
 def default_client_file() -> Path:

@@ -40,6 +40,13 @@ def configure_process(health: str, *, json_logs: bool) -> None:
     PROCESS.address, PROCESS.json_logs = health, json_logs
 
 
+def session_key_file(option: Path | None, tls_key: Path | None) -> Path | None:
+    """The file of --session-key, or else the one beside --tls-key."""
+    from failover.authority import SESSION_KEY_FILE
+
+    return option or (tls_key.with_name(SESSION_KEY_FILE) if tls_key else None)
+
+
 def run_dashboard(
     state: Path,
     *,
@@ -48,6 +55,7 @@ def run_dashboard(
     key: Path | None,
     password_file: Path | None,
     login: bool,
+    session_key: Path | None = None,
 ) -> None:
     """Serve the dashboard until SIGTERM or Ctrl-C."""
     from failover.dashboard.access import Login, is_loopback, read_password
@@ -58,8 +66,10 @@ def run_dashboard(
     host, port = listen_address(listen)
     if (certificate is None) != (key is None):
         raise Stop(exit_codes.USAGE, "--tls-cert and --tls-key must be used together")
-    admission = Login(state, read_password(password_file) if password_file else "")
-    guarded = login or password_file is not None or bool(admission.users())
+    admission = Login(
+        state, read_password(password_file) if password_file else "", session_key_file(session_key, key)
+    )
+    guarded = login or password_file is not None or any(admission.stored_access())
     login = login or password_file is not None or not is_loopback(host)
     if not is_loopback(host) and not (certificate and guarded):
         sentence = (

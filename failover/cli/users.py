@@ -35,6 +35,7 @@ def add_user(
     expires: str,
     rotate: bool,
     out: Path | None,
+    break_glass: bool = False,
 ) -> None:
     """Add a user, or give one a new token. Addresses and CA default to those in the caller's client file. Raises Stop,
     PolicyError.
@@ -55,6 +56,7 @@ def add_user(
         "applications": list(applications),
         "expires": expires and _expiry(expires),
         "issued": expires and datetime.now(UTC).isoformat(timespec="seconds"),
+        "breakGlass": break_glass,
     }
     if known is not None:
         before = {
@@ -62,6 +64,7 @@ def add_user(
             "applications": list(known.applications),
             "expires": known.expires and known.expires.isoformat(),
             "issued": known.issued and known.issued.isoformat(),
+            "breakGlass": known.break_glass,
         }
         spec = {key: value or before[key] for key, value in spec.items()}
     document = user_document(name, token, **spec)

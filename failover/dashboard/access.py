@@ -2,6 +2,7 @@
 
 import hmac
 import ipaddress
+import threading
 import time
 from base64 import b64decode
 from contextlib import suppress
@@ -11,15 +12,22 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from failover.model.errors import LocalFault
+from failover.controller.storage.persistence import ISSUERS_KEY, USERS_KEY
+from failover.model.api import SESSION_PREFIX, TICKET_S
+from failover.model.errors import BadToken, LocalFault
+from failover.model.issuer import Issuer, users_of
 from failover.model.user import User
 from failover.policy.text import NotText, decode_text
 from failover.secret_files import read_private_file
 from failover.store.reader import NoStore, open_reader
-from failover.web.tokens import bearer_in, find_user_by_token
+from failover.web.sessions import SessionKey, Ticket
+from failover.web.tokens import bearer_in, find_user_by_token, new_token
 
 PASSWORD_CHARS_MIN = 8
 USERS_EVERY_S = 1.0
+COOKIES_MAX = 5000
+STATIC_VISIT_S = 12 * 3600.0
+"""How long a static user's link keeps the page open. A session's does so until the session ends."""
 
 
 def is_loopback(host: str) -> bool:
@@ -69,29 +77,67 @@ def secret_in(header: str) -> str:
 
 
 class Login:
-    """Accepts the dashboard password, or a user token that the leader has stored."""
+    """Accepts the dashboard password, a user's token, a session, or the cookie that a ticket has bought.
 
-    def __init__(self, state: Path, password: str) -> None:
-        self._state, self._password = state, password
-        self._users: list[User] = []
-        self._read_at = float("-inf")
+    Each request is judged by the users and issuers that the leader has stored. All methods block.
+    """
 
-    def users(self) -> list[User]:
-        """The stored users, or the last known users while the store is unreadable. Blocking."""
+    def __init__(self, state: Path, password: str, session_key: Path | None = None) -> None:
+        self._state, self._password, self._key = state, password, SessionKey(session_key)
+        self._access: tuple[list[User], list[Issuer]] = ([], [])
+        self._read_at, self._started_at = float("-inf"), time.time()
+        self._tickets: dict[str, str] = {}
+        """The ticket behind each cookie, the oldest first."""
+        self._used: dict[str, float] = {}
+        """When each recent ticket was issued, by its ID."""
+        self._redeeming = threading.Lock()
+
+    def stored_access(self) -> tuple[list[User], list[Issuer]]:
+        """The stored users and issuers, or the last known ones while the store is unreadable."""
         if time.monotonic() - self._read_at >= USERS_EVERY_S:
             with suppress(NoStore, OSError, msgspec.ValidationError), open_reader(self._state) as reader:
-                self._users = msgspec.convert(reader.document("users") or [], list[User])
+                self._access = (
+                    msgspec.convert(reader.document(USERS_KEY) or [], list[User]),
+                    msgspec.convert(reader.document(ISSUERS_KEY) or [], list[Issuer]),
+                )
             self._read_at = time.monotonic()
-        return self._users
+        return self._access
 
-    def admits(self, header: str) -> bool:
-        """Whether the `Authorization` header has the password or an unexpired token. Blocking."""
+    def visitor(self, header: str, cookie: str) -> tuple[User, ...] | None:
+        """The grants behind an `Authorization` header or a cookie: none for the password, and None without access."""
         given = secret_in(header)
         if self._password and hmac.compare_digest(given.encode(errors="replace"), self._password.encode()):
-            return True
-        user = self.user(header)
-        return user is not None and not user.has_expired(datetime.now(UTC))
+            return ()
+        with suppress(BadToken, LocalFault):
+            if ticket := self._tickets.get(cookie):
+                # Checking it again ends the visit when the session key is replaced.
+                return self._users_of(self._key.ticket_in(ticket, is_fresh=False))
+        users, issuers = self.stored_access()
+        with suppress(BadToken, LocalFault):
+            if given.startswith(SESSION_PREFIX):
+                return users_of(self._key.identity_in(given), issuers, datetime.now(UTC))
+        user = find_user_by_token(users, given)
+        # This process cannot announce the use of an emergency token. The controller that issues a ticket does.
+        return None if user is None or user.break_glass or user.has_expired(datetime.now(UTC)) else (user,)
 
-    def user(self, header: str) -> User | None:
-        """The user whose token this is. It blocks."""
-        return find_user_by_token(self.users(), secret_in(header))
+    def redeem(self, text: str) -> str:
+        """Exchanges a ticket for a cookie, once. Raises BadToken, LocalFault."""
+        ticket, cookie = self._key.ticket_in(text), new_token()
+        self._users_of(ticket)
+        with self._redeeming:
+            # A ticket from before this process began may have been used.
+            if ticket.jti in self._used or ticket.iat < self._started_at:
+                raise BadToken("this link has been used already")
+            self._used = {name: at for name, at in self._used.items() if time.time() - at < 2 * TICKET_S}
+            self._used[ticket.jti] = ticket.iat
+            self._tickets = dict([*self._tickets.items(), (cookie, text)][-COOKIES_MAX:])
+        return cookie
+
+    def _users_of(self, ticket: Ticket) -> tuple[User, ...]:
+        (users, issuers), now = self.stored_access(), datetime.now(UTC)
+        if ticket.identity is not None:
+            return users_of(ticket.identity, issuers, now)
+        user = next((user for user in users if ticket.token_sha256 in user.token_sha256), None)
+        if user is None or user.has_expired(now) or now.timestamp() - ticket.iat > STATIC_VISIT_S:
+            raise BadToken("the user's token has expired, or was revoked")
+        return (user,)

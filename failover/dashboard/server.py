@@ -12,6 +12,8 @@ from aiohttp.typedefs import Handler
 from failover.dashboard.access import Login, is_loopback_header
 from failover.dashboard.pages import CLOCK, STATIC, HtmlPage, not_found, runbook_page
 from failover.dashboard.source import StoreSource
+from failover.model.errors import BadToken, LocalFault
+from failover.model.user import User
 from failover.web.bounded_listener import mark_authenticated
 
 HEADERS = {
@@ -25,6 +27,9 @@ HEADERS = {
 FILES = {"style.css": "text/css", "live.js": "text/javascript", "icon.svg": "image/svg+xml"}
 WRONG_PASSWORD_S = 1.0
 VIEWERS_MAX = 256
+COOKIE = "failover-page"
+VISITOR = web.RequestKey[User | None]("visitor")
+OPEN_AGAIN = "Run `failover dashboard --open` for a link."
 
 
 def dashboard_app(state: Path, admission: Login | None = None) -> web.Application:
@@ -38,13 +43,22 @@ def dashboard_app(state: Path, admission: Login | None = None) -> web.Applicatio
                 text="Without --login, this page answers only for localhost and loopback addresses.\n"
             )
         given = request.headers.get("Authorization", "")
-        if admission is not None and not await asyncio.to_thread(admission.admits, given):
+        if request.path == "/open" and request.method == "GET":
+            return await _open(request, admission)
+        users = (
+            await asyncio.to_thread(admission.visitor, given, request.cookies.get(COOKIE, ""))
+            if admission
+            else ()
+        )
+        if users is None:
             await asyncio.sleep(WRONG_PASSWORD_S if given else 0)
             challenge = {"WWW-Authenticate": 'Basic realm="failover", charset="UTF-8"'}
             raise web.HTTPUnauthorized(
-                text="Give the password, or your token as the password. Any user name will do.\n",
+                text=f"{OPEN_AGAIN} Or give the password, or your token as the password. Any user name will do.\n",
                 headers=challenge,
             )
+        # With several grants, no single role says which of the offered commands the visitor may run.
+        request[VISITOR] = users[0] if len(users) == 1 else None
         if request.method not in ("GET", "HEAD"):
             raise web.HTTPMethodNotAllowed(request.method, ("GET", "HEAD"), text="This page is read-only.\n")
         mark_authenticated(request, "viewers", VIEWERS_MAX)
@@ -60,8 +74,7 @@ def dashboard_app(state: Path, admission: Login | None = None) -> web.Applicatio
         return handle
 
     async def overview(request: web.Request) -> web.Response:
-        given = request.headers.get("Authorization", "")
-        user = await asyncio.to_thread(admission.user, given) if admission is not None else None
+        user = request[VISITOR]
         return _response(
             request, await asyncio.get_running_loop().run_in_executor(worker, source.overview, user)
         )
@@ -82,6 +95,19 @@ def dashboard_app(state: Path, admission: Login | None = None) -> web.Applicatio
         "/{name:.*}", showing(lambda name: not_found("There is no such page.", depth=name.count("/")))
     )
     return app
+
+
+async def _open(request: web.Request, admission: Login | None) -> web.Response:
+    """Exchanges the ticket in a link of `failover dashboard --open` for a cookie, and leads to the overview."""
+    response = web.Response(status=303, headers={"Location": "./"})
+    if admission is not None:
+        try:
+            cookie = await asyncio.to_thread(admission.redeem, request.query.get("ticket", ""))
+        except (BadToken, LocalFault) as error:
+            await asyncio.sleep(WRONG_PASSWORD_S)
+            raise web.HTTPForbidden(text=f"The page stays closed: {error}. {OPEN_AGAIN}\n") from None
+        response.set_cookie(COOKIE, cookie, httponly=True, samesite="Lax", secure=request.secure)
+    return response
 
 
 async def _add_headers(_: web.Request, response: web.StreamResponse) -> None:

@@ -7,7 +7,7 @@ import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
-from failover.authority import new_authority, pem_of
+from failover.authority import SESSION_KEY_FILE, new_authority, new_session_key, pem_of
 
 VALID = datetime.timedelta(days=1)
 
@@ -38,7 +38,7 @@ def server_context(certificate: Path, key: Path) -> ssl.SSLContext:
 
 
 def write_certificates(folder: Path, addresses: list[str], names: list[str]) -> LabCertificates:
-    """Create and write all files. The key has mode 0600."""
+    """Create and write all files. The keys have mode 0600."""
     authority = new_authority("failover lab authority", VALID)
     issued = authority.issue("failover lab", [*names, *addresses], VALID)
     found = LabCertificates(
@@ -48,4 +48,6 @@ def write_certificates(folder: Path, addresses: list[str], names: list[str]) -> 
     found.certificate.write_bytes(issued["tls.crt"])
     found.key.touch(mode=0o600)
     found.key.write_bytes(issued["tls.key"])
+    (folder / SESSION_KEY_FILE).touch(mode=0o600)
+    (folder / SESSION_KEY_FILE).write_bytes(new_session_key())
     return found

@@ -24,15 +24,18 @@ from failover.model.api_answers import (
     Entries,
     Held,
     Hello,
+    LivePage,
     Planned,
     PolicyInForce,
     PolicyStakes,
+    Providers,
     Pushed,
     Released,
     Results,
     RunMoved,
     Segment,
     Selftest,
+    SignedIn,
     Standing,
     Started,
     Suggestions,
@@ -45,6 +48,10 @@ VERSION_HEADER, REQUEST_HEADER = "Failover-Api", "Failover-Request"
 SMALL_BYTES, LARGE_BYTES = 1 << 20, 32 << 20
 ENTRIES_MAX = 2000
 REASON_MAX = 1000
+SESSION_PREFIX = "failover-session."
+"""Tells a session from a static token."""
+TICKET_S = 120
+"""How long a link to the live page is valid."""
 Data = api_answers.Data
 
 
@@ -256,6 +263,12 @@ class Drilling(Said):
     domain: str = ""
 
 
+class SigningIn(Request):
+    """`id_token`: an identity provider's token."""
+
+    id_token: str
+
+
 class After(Request):
     after: int = 0
 
@@ -299,6 +312,7 @@ class Route(Generic[Q]):
 RESPONDER, ADMIN = Role.RESPONDER, Role.ADMIN
 # fmt: off
 HELLO = Route("hello", "Identify the controller that answers and the user who sent the request.", Nothing, Hello, method="GET", leader=False)
+LIVE_PAGE = Route("live-page", "Return the address of the live page, and a ticket that opens it once.", Nothing, LivePage, method="GET", leader=False)
 STATUS = Route("status", "The stored status; null if none has been stored yet.", Nothing, Data | None, method="GET", leader=False)
 STANDING = Route("standing", "Return the leader-election lease, and the sequence number and hash of the last journal entry.", Nothing, Standing, method="GET", leader=False)
 JOURNAL = Route("journal", f"At most {ENTRIES_MAX} journal entries, in order.", Page, Entries, method="GET", leader=False)
@@ -351,3 +365,9 @@ STORE_ATTACH = Route("store-attach", "Move the controllers' state back into etcd
 BACKUP_ROUTES = (HELLO, BACKUP, SEGMENT, BACKUP_RESULT)
 """The only routes that the token of scheduled backups opens."""
 ROUTES: dict[str, Route[Any]] = {one.name: one for one in list(globals().values()) if isinstance(one, Route)}
+# fmt: off
+ISSUERS = Route("issuers", "List the identity providers at which people sign in.", Nothing, Providers, method="GET", leader=False)
+SIGN_IN = Route("sign-in", "Exchange an identity provider's token for a session, which serves as the bearer token.", SigningIn, SignedIn, leader=False, bytes_max=64 << 10)
+# fmt: on
+OPEN_ROUTES: tuple[Route[Any], ...] = (ISSUERS, SIGN_IN)
+"""The routes that need no token, and so have no role. They are not among `ROUTES`."""

@@ -12,11 +12,57 @@ Data = dict[str, Any]
 """A value of the model as plain data, as `-o json` prints it."""
 
 
+class GrantedRole(TypedDict):
+    """`applications`: empty for the whole fleet."""
+
+    role: str
+    applications: list[str]
+
+
+class SessionIdentity(TypedDict):
+    """`url`: the provider's. `claims`: pairs of name and value."""
+
+    url: str
+    subject: str
+    claims: list[tuple[str, str]]
+
+
+class Provider(TypedDict):
+    """An Issuer for the device flow. `ca`: PEM; "" for the system's CAs."""
+
+    name: str
+    url: str
+    client_id: str
+    scopes: list[str]
+    ca: str
+
+
+class Providers(TypedDict):
+    fleet: str
+    issuers: list[Provider]
+
+
+class SignedIn(TypedDict):
+    """`expires`: Unix time in seconds."""
+
+    fleet: str
+    session: str
+    expires: float
+
+
+class LivePage(TypedDict):
+    """`url`: "" if the controller knows none. The page takes the ticket at `/open?ticket=`."""
+
+    url: str
+    ticket: str
+
+
 class Hello(TypedDict):
     """`leader`: the controller that holds the lease, "" for none. `now`: Unix time in seconds. `no_store`: why this controller
     cannot use etcd. `doubts`: its journal is unverified, so there may be a second leader. `first_readings`: how many clusters
     still await their first inventory. `loading`: this controller is still reading the journal, and cannot lead yet.
-    `backups_only`: the request had the token of scheduled backups.
+    `backups_only`: the request had the token of scheduled backups. `grants`: all the user's roles, of which `role` is
+    the highest. `expires`: the token's or session's end, in Unix time. `identity`: a session's.
     """
 
     fleet: str
@@ -32,6 +78,9 @@ class Hello(TypedDict):
     first_readings: NotRequired[int]
     loading: NotRequired[bool]
     backups_only: NotRequired[bool]
+    grants: NotRequired[list[GrantedRole]]
+    expires: NotRequired[float | None]
+    identity: NotRequired[SessionIdentity | None]
 
 
 class Standing(TypedDict):

@@ -5,6 +5,7 @@ FailoverError
 ├── UsageError                  a command's arguments are wrong (exit 64)
 ├── Refused                     a guard said no (carries Refusals; exit 4)
 ├── NotPermitted                the user's role or applications do not allow it (exit 4)
+├── BadToken                    a token, session or link proves no identity, or one without access (exit 4)
 ├── StoreError
 │   ├── StoreUnavailable        locked, full, read-only, broken: no journal, no action (I20)
 │   ├── StoreDoubt              missing, truncated, restored, newer: a person decides (I28)
@@ -58,6 +59,10 @@ class Refused(FailoverError):
         self.command = command
         self.also_overridden = tuple(also_overridden)
         super().__init__("; ".join(f"{refusal.code}: {refusal.sentence}" for refusal in self.refusals))
+
+
+class BadToken(FailoverError):
+    """The sender of a request is unknown, or has no access at all."""
 
 
 class NotPermitted(FailoverError):

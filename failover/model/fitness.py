@@ -64,6 +64,7 @@ class LiveControllerState:
     reads_untested_applications: bool = True
     reads_steps: bool = True
     reads_recovery: bool = True
+    reads_issuers: bool = True
 
 
 def zone_gaps(lacks: Iterable[UnusableTarget]) -> frozenset[tuple[str, str]]:

@@ -25,6 +25,7 @@ from failover.model.ids import (
     VantageName,
     ZoneName,
 )
+from failover.model.issuer import Issuer
 from failover.model.labels import LabelRequirement
 from failover.model.notifier import Notifier
 from failover.model.observation import ProbeKind, Reference
@@ -533,6 +534,7 @@ class Policy:
     users: tuple[User, ...] = later(())
     databases: tuple[Database, ...] = later(())
     drills: tuple[Drill, ...] = later(())
+    issuers: tuple[Issuer, ...] = later(())
 
     @property
     def has_selectors(self) -> bool:

@@ -62,7 +62,7 @@ EVENT_NAMES = (
         "window.waits",
     ),
     *("workload.taken-back", "zone.drift", "zone.quota", "notify.sent", "notify.failed", "request.refused"),
-    "incidents.unreadable",
+    *("incidents.unreadable", "user.emergency", "user.signed-in"),
     *("baselines.recovered", "baselines.trouble", "pages.recovered", "pages.trouble", "drill.waits"),
 )
 """The events whose counters exist from the start, because Prometheus's `increase()` misses the first event of a series that begins

@@ -6,6 +6,9 @@ from enum import StrEnum
 from failover.model.codec import later
 from failover.model.values import value_type
 
+EMERGENCY_MARK = " (emergency)"
+"""Follows the name of a user with `break_glass` in the journal and in reports."""
+
 
 class Role(StrEnum):
     """Each role may do all that the earlier ones may."""
@@ -21,7 +24,7 @@ class Role(StrEnum):
 @value_type
 class User:
     """An API user. `token_sha256`: one digest, or two during a rotation. `applications`: the only ones that the user may change;
-    () for all.
+    () for all. `break_glass`: each use is announced.
     """
 
     name: str
@@ -30,6 +33,7 @@ class User:
     expires: datetime | None = None
     applications: tuple[str, ...] = ()
     issued: datetime | None = later(None)
+    break_glass: bool = later(False)
 
     def has_expired(self, now: datetime) -> bool:
         return self.expires is not None and now >= self.expires

@@ -28,6 +28,7 @@ from failover.policy.yaml_reader import read_text
 from failover.policy.yaml_writer import PolicyDumper
 
 UNUSABLE_DIGEST = "0" * 64
+ACCESS_KINDS = ("User", "Issuer")
 USERS_FILE = "users.yaml"
 _SECRET_DIGEST = re.compile(rf'(?<="{ANNOTATION}":")[0-9a-f]+')
 
@@ -131,21 +132,21 @@ def documents_by_name(bundle: Bundle, kind: str) -> dict[str, Any]:
 
 
 def rolled_back(earlier: Bundle, current: Bundle) -> Bundle:
-    """Returns the bundle for a policy rollback: `earlier`, with the users and token digests of `current`.
+    """Returns the bundle for a policy rollback: `earlier`, with the users, issuers and token digests of `current`.
 
-    A revoked token must stay revoked. A file that has to change for that loses its comments.
+    A revoked token or grant must stay revoked. A file that has to change for that loses its comments.
     """
     present = {name: _documents(text) for name, text in current.files.items()}
     tokens = {key: holder.get(key[0]) for found in present.values() for key, holder in _token_holders(found)}
     files = {}
     for name, text in earlier.files.items():
-        documents = [one for one in _documents(text) if one["kind"] != "User"]
+        documents = [one for one in _documents(text) if one["kind"] not in ACCESS_KINDS]
         for key, holder in _token_holders(documents):
             if tokens.get(key):
                 holder[key[0]] = tokens[key]
             elif holder.pop(key[0], None) and key[0] == "tokenSHA256":
                 holder[key[0]] = UNUSABLE_DIGEST
-        users = [one for one in present.get(name, ()) if one["kind"] == "User"]
+        users = [one for one in present.get(name, ()) if one["kind"] in ACCESS_KINDS]
         if documents:
             whole = [*documents, *users]
             files[name] = (
@@ -156,7 +157,7 @@ def rolled_back(earlier: Bundle, current: Bundle) -> Bundle:
                 else _dump(whole)
             )
     for name, found in present.items():
-        users = [one for one in found if one["kind"] == "User"]
+        users = [one for one in found if one["kind"] in ACCESS_KINDS]
         if users and name not in files:
             place = (
                 name

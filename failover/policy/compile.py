@@ -22,6 +22,7 @@ from failover.model.ids import (
     VantageName,
     ZoneName,
 )
+from failover.model.issuer import Issuer
 from failover.model.notifier import Notifier, NotifierType
 from failover.model.objective import Objective
 from failover.model.observation import ProbeKind, Reference
@@ -63,6 +64,7 @@ from failover.policy.documents import (
     DrillDocument,
     FleetDocument,
     GuardsDocument,
+    IssuerDocument,
     NotifierDocument,
     ScheduleDocument,
     UserDocument,
@@ -72,6 +74,7 @@ from failover.policy.drill_document import compile_drill
 from failover.policy.fleet_document import FleetSpec
 from failover.policy.fleet_index import FleetIndex
 from failover.policy.generation import generation_of
+from failover.policy.issuer_document import compile_issuer
 from failover.policy.load_document import compile_load
 from failover.policy.marked import MarkedDocument
 from failover.policy.metrics_document import compile_metrics, compile_prometheus
@@ -178,6 +181,9 @@ def compile_policy(parsed: Sequence[Parsed], workloads: Workloads | None = None)
             )
         ),
         users=tuple(sorted(map(_user, documents_of(parsed, UserDocument)), key=lambda one: one.name)),
+        issuers=tuple(
+            sorted(map(_issuer, documents_of(parsed, IssuerDocument)), key=lambda issuer: issuer.name)
+        ),
         notifiers=tuple(
             sorted(map(compile_notifier, documents_of(parsed, NotifierDocument)), key=lambda one: one.name)
         ),
@@ -514,6 +520,10 @@ def compile_notifier(item: Parsed) -> Notifier:
     )
 
 
+def _issuer(item: Parsed) -> Issuer:
+    return compile_issuer(item.document.metadata.name, item.document.spec, partial(path_of, item))
+
+
 def _user(item: Parsed) -> User:
     spec = item.document.spec
     return User(
@@ -522,5 +532,6 @@ def _user(item: Parsed) -> User:
         token_sha256=spec.token_sha256,
         expires=spec.expires,
         issued=spec.issued,
+        break_glass=spec.break_glass,
         applications=tuple(spec.applications),
     )

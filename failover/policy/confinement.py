@@ -130,6 +130,7 @@ def named_files(policy: Policy) -> Iterator[str]:
     yield from (file for zone in policy.zones for file in (zone.tsig_key_file, zone.credentials_file))
     yield from (file for one in policy.notifiers for file in (one.url_file, one.secret_file, one.ca_file))
     yield from (file for one in policy.databases for file in (one.credentials_file, one.ca_file))
+    yield from (file for issuer in policy.issuers for file in (issuer.ca_file, issuer.keys_file))
     sources = (entry.prometheus for entry in policy.fleet.clusters if entry.prometheus is not None)
     yield from (file for source in sources for file in source.files)
 
@@ -178,6 +179,7 @@ def with_files_in(policy: Policy, folder: Path) -> Policy:
             replace(one, data_probe=moved_probe(one.data_probe)) for one in policy.applications
         ),
         databases=tuple(moved(one, "credentials_file", "ca_file") for one in policy.databases),
+        issuers=tuple(moved(issuer, "ca_file", "keys_file") for issuer in policy.issuers),
         zones=tuple(moved(one, "tsig_key_file", "credentials_file") for one in policy.zones),
         notifiers=tuple(moved(one, "url_file", "secret_file", "ca_file") for one in policy.notifiers),
     )

@@ -22,6 +22,7 @@ from failover.policy.fields import (
 )
 from failover.policy.fleet_document import Amounts, ClusterSpec, EndpointDocument, FleetSpec, Labels
 from failover.policy.guards_document import GuardsSpec
+from failover.policy.issuer_document import IssuerSpec
 from failover.policy.load_document import LoadDocument
 from failover.policy.metrics_document import MetricsDocument
 from failover.policy.notifier_document import NotifierSpec
@@ -564,6 +565,13 @@ class UserDocument(_Kinded):
     spec: UserSpec
 
 
+class IssuerDocument(_Kinded):
+    """An OpenID Connect provider, with the roles that its people and pipelines get."""
+
+    kind: Literal["Issuer"]
+    spec: IssuerSpec
+
+
 KINDS: dict[str, type[_Kinded]] = {
     "Fleet": FleetDocument,
     "Cluster": JoinedClusterDocument,
@@ -575,4 +583,5 @@ KINDS: dict[str, type[_Kinded]] = {
     "Drill": DrillDocument,
     "Notifier": NotifierDocument,
     "User": UserDocument,
+    "Issuer": IssuerDocument,
 }

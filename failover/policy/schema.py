@@ -17,6 +17,7 @@ from failover.policy.documents import (
     DrillDocument,
     FleetDocument,
     GuardsDocument,
+    IssuerDocument,
     JoinedClusterDocument,
     NotifierDocument,
     ScheduleDocument,
@@ -41,6 +42,7 @@ def json_schema() -> dict[str, Any]:
         | DrillDocument
         | NotifierDocument
         | UserDocument
+        | IssuerDocument
     )
     made: dict[str, Any] = TypeAdapter(union).json_schema(by_alias=True)
     for definition in made["$defs"].values():

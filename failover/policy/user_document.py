@@ -39,6 +39,10 @@ class UserSpec(Document):
         None,
         description="When the token was created. `status` then warns only in the last quarter of its lifetime.",
     )
+    break_glass: bool = Field(
+        False,
+        description="Keeps the user for emergencies: each use sends a warning, and is marked in the journal.",
+    )
     applications: list[Name] = Field(
         [],
         description="Restricts the user to changing these applications. A restricted user cannot pause "

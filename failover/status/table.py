@@ -428,6 +428,14 @@ TABLE: Mapping[str, ConditionKind] = {
         "rotate-credentials",
         "the token of user {subjects} expires soon or has expired",
     ),
+    "sign-on": ConditionKind(
+        WARN,
+        Rank.NONE,
+        NOTE,
+        "rotate-credentials",
+        "people may be unable to sign in at {subjects}",
+        present=False,
+    ),
     "same-cluster": _blind_spot(WARN, "cluster {subjects} is in the policy twice"),
     "vantage-silent": _blind_spot(WARN, "vantage {subjects} is silent", part=CausePart.MEMBER),
     "self-suspect": _blind_spot(
@@ -644,6 +652,7 @@ TABLE: Mapping[str, ConditionKind] = {
     "holds.failed": _notice("replicas-held", counts_as="holds.failed", part=CausePart.AFTERMATH),
     "change.fenced": _notice("controller-dead", counts_as="change.fenced", part=CausePart.AFTERMATH),
     "journal.trouble": _notice("controller-dead", counts_as="journal.trouble", part=CausePart.STORE),
+    "user.emergency": _notice("rotate-credentials", counts_as="user.emergency"),
     "clock.jump": _notice("automation-waits", counts_as="clock.jump"),
     "dns.silent": _notice("dns-refuses", counts_as="dns.silent", part=CausePart.ZONE),
     "dns.stranded": _notice("dns-refuses", counts_as="dns.stranded", part=CausePart.ZONE),

@@ -6,19 +6,20 @@ import time
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from datetime import UTC, datetime
+from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 from aiohttp import web
 
-from failover.controller.decisions.permissions import require_route
+from failover.controller.decisions.permissions import users_for_route
 from failover.controller.decisions.remote_commands import store_outage_text
 from failover.controller.decisions.verbs import read_request
 from failover.model import api, api_answers
 from failover.model.codec import to_plain
 from failover.model.errors import (
+    BadToken,
     Conflict,
     FailoverError,
     NotLeader,
@@ -31,11 +32,12 @@ from failover.model.errors import (
     UsageError,
 )
 from failover.model.text import one_line
-from failover.model.user import BACKUP_JOB, Role, User
+from failover.model.user import BACKUP_JOB, Role
 from failover.store.errors import NoStore
 from failover.web.bounded_listener import mark_authenticated
+from failover.web.sign_on import Sender, SignOn
 from failover.web.store_reads import StoreReads
-from failover.web.tokens import bearer_in, find_user_by_token
+from failover.web.tokens import bearer_in
 
 if TYPE_CHECKING:
     from failover.controller.app import Controller
@@ -104,8 +106,8 @@ class Rejection(Exception):
 class UserApi:
     """The routes of one controller."""
 
-    def __init__(self, controller: "Controller", reads: StoreReads) -> None:
-        self._controller, self._reads = controller, reads
+    def __init__(self, controller: "Controller", reads: StoreReads, sign_on: SignOn) -> None:
+        self._controller, self._reads, self._sign_on = controller, reads, sign_on
         self._refused = RefusedRequests(
             lambda sentence: controller.context.emit_event("request.refused", sentence)
         )
@@ -114,30 +116,48 @@ class UserApi:
     def add_to(self, app: web.Application) -> None:
         for route in api.ROUTES.values():
             app.router.add_route(route.method, route.path, partial(self._handle, route), name=route.name)
+        app.router.add_get(api.ISSUERS.path, self._list_issuers)
+        app.router.add_post(api.SIGN_IN.path, self._sign_in)
 
     async def _handle(self, route: api.Route[Any], request: web.Request) -> web.Response:
         token = bearer_in(request.headers.get("Authorization", ""))
-        user = find_user_by_token(self._controller.policy.users, token)
-        if user is None and self._controller.backups.accepts(token):
-            user = BACKUP_JOB
-        if user is None or user.has_expired(datetime.now(UTC)):
-            sentence = (
-                "the token is unknown, or was revoked"
-                if user is None
-                else f"the token of {user.name} expired at {user.expires:%Y-%m-%d %H:%M} UTC"
-            )
-            many = await self._refused.note(f"address {request.remote}", f"{route.name}: {sentence}")
-            headers = {"Retry-After": "10"} if many else {"WWW-Authenticate": "Bearer"}
-            return _json({"error": sentence, "token": False}, 429 if many else 401, headers)
-        mark_authenticated(request, f"user/{user.name}", CONNECTIONS_PER_USER)
         try:
-            require_route(user, route)
-            return await _drain_oversized_body(request, await to_response(self._answer(route, user, request)))
+            is_backup_job = self._controller.backups.accepts(token)
+            sender = Sender(users=(BACKUP_JOB,)) if is_backup_job else self._sign_on.sender_of(token)
+        except BadToken as error:
+            return await self._refuse_token(route, request, error)
+        mark_authenticated(request, f"user/{sender.name}", CONNECTIONS_PER_USER)
+        try:
+            allowed = replace(sender, users=users_for_route(sender.users, route))
+            return await _drain_oversized_body(
+                request, await to_response(self._answer(route, allowed, request))
+            )
         except NotPermitted as error:
-            await self._refused.note(f"user {user.name}", f"{route.name}: {error}")
+            await self._refused.note(f"user {sender.name}", f"{route.name}: {error}")
             return _json({"error": str(error)}, 403)
 
-    async def _answer(self, route: api.Route[Any], user: User, request: web.Request) -> Any:
+    async def _refuse_token(
+        self, route: api.Route[Any], request: web.Request, error: BadToken
+    ) -> web.Response:
+        many = await self._refused.note(f"address {request.remote}", f"{route.name}: {error}")
+        headers = {"Retry-After": "10"} if many else {"WWW-Authenticate": "Bearer"}
+        return _json({"error": str(error), "token": False}, 429 if many else 401, headers)
+
+    async def _list_issuers(self, request: web.Request) -> web.Response:
+        return _json(await asyncio.to_thread(self._sign_on.providers))
+
+    async def _sign_in(self, request: web.Request) -> web.Response:
+        async def answer() -> api_answers.SignedIn:
+            fields = known_fields(await body_of(request, api.SIGN_IN.bytes_max), api.SIGN_IN)
+            return await self._sign_on.sign_in(read_request(api.SIGN_IN, fields).id_token)
+
+        try:
+            return await to_response(answer())
+        except BadToken as error:
+            return await self._refuse_token(api.SIGN_IN, request, error)
+
+    async def _answer(self, route: api.Route[Any], sender: Sender, request: web.Request) -> Any:
+        user = sender.users[0]
         if (version := request.headers.get(api.VERSION_HEADER, str(api.API_VERSION))) != str(api.API_VERSION):
             raise UsageError(
                 f"this controller speaks version {api.API_VERSION} of the API, but the client uses version "
@@ -149,7 +169,7 @@ class UserApi:
             )
         if route.method == "GET":
             return await self._read(
-                route, user, read_request(route, known_fields(dict(request.query), route), strict=False)
+                route, sender, read_request(route, known_fields(dict(request.query), route), strict=False)
             )
         request_id = request.headers.get(api.REQUEST_HEADER, "")
         if route.changes and not _REQUEST_ID.fullmatch(request_id):
@@ -166,15 +186,20 @@ class UserApi:
             self._controller.backups.note_peers(self._controller.peers.backups().values())
         self._under_way[user.name] += 1
         try:
-            fields = await body_of(request, api.SMALL_BYTES if user.role is Role.VIEWER else route.bytes_max)
-            return await self._controller.remote.execute(user, route, known_fields(fields, route), request_id)
+            only_views = all(each.role is Role.VIEWER for each in sender.users)
+            fields = await body_of(request, api.SMALL_BYTES if only_views else route.bytes_max)
+            return await self._controller.remote.execute(
+                sender.users, route, known_fields(fields, route), request_id
+            )
         except NotLeader as error:
             raise type(error)(str(error), holder=await self._leader()) from None
         finally:
             self._under_way[user.name] -= 1
 
-    async def _read(self, route: api.Route[Any], user: User, request: api.Request) -> Any:
-        controller, head = self._controller, self._controller.journal_head
+    async def _read(self, route: api.Route[Any], sender: Sender, request: api.Request) -> Any:
+        controller, head, user = self._controller, self._controller.journal_head, sender.users[0]
+        if route is api.LIVE_PAGE:
+            return self._live_page(sender)
         if isinstance(request, api.Page):
             return await self._reads.journal(request)
         if isinstance(request, api.OfApplication):
@@ -198,7 +223,18 @@ class UserApi:
             raise Rejection(422, str(error)) from None
         if route is not api.HELLO:
             return await (self._reads.status if route is api.STATUS else self._reads.standing)(head)
+        return await self._hello(sender)
+
+    def _live_page(self, sender: Sender) -> api_answers.LivePage:
+        """The ticket names a static user by the newest digest, so that the page closes when that token is revoked."""
+        context = self._controller.context
+        ticket = self._sign_on.key.ticket_for(sender.identity, "".join(sender.users[0].token_sha256[-1:]))
+        return {"url": context.policy.fleet.dashboard_url or context.dashboard_url, "ticket": ticket}
+
+    async def _hello(self, sender: Sender) -> api_answers.Hello:
+        controller, identity = self._controller, sender.identity
         name, acting = controller.ports.identity.holder, controller.acting
+        user = max(sender.users, key=lambda user: list(Role).index(user.role))
         return api_answers.Hello(
             fleet=controller.policy.fleet.name,
             controller=name,
@@ -213,6 +249,13 @@ class UserApi:
             first_readings=controller.first_readings,
             loading=not controller.loaded.is_set(),
             backups_only=user is BACKUP_JOB,
+            grants=[
+                {"role": each.role.value, "applications": list(each.applications)} for each in sender.users
+            ],
+            expires=user.expires.timestamp() if user.expires else None,
+            identity={"url": identity.url, "subject": identity.subject, "claims": list(identity.claims)}
+            if identity
+            else None,
         )
 
     async def _leader(self) -> str:
@@ -229,7 +272,8 @@ class UserApi:
 
 async def body_of(request: web.Request, bytes_max: int) -> dict[str, Any]:
     """The JSON object of a request. One that is too large is refused before it is read. Raises Rejection, UsageError."""
-    large = Rejection(413, f"the request is larger than {bytes_max >> 20} MiB")
+    limit = f"{bytes_max >> 20} MiB" if bytes_max >= api.SMALL_BYTES else f"{bytes_max >> 10} KiB"
+    large = Rejection(413, f"the request is larger than {limit}")
     if (request.content_length or 0) > bytes_max:
         raise large
     try:
@@ -258,7 +302,9 @@ def known_fields(fields: dict[str, Any], route: api.Route[Any]) -> dict[str, Any
 
 
 async def to_response(work: Awaitable[Any]) -> web.Response:
-    """Converts a result or error to a response. Only 503 leaves it unknown whether a change was made. NotPermitted propagates."""
+    """Converts a result or error to a response. Only 503 leaves it unknown whether a change was made. NotPermitted and
+    BadToken propagate.
+    """
     try:
         return _json(await work)
     except Rejection as error:
@@ -282,7 +328,7 @@ async def to_response(work: Awaitable[Any]) -> web.Response:
         )
     except (StoreError, Conflict, NoStore) as error:
         return _json({"error": str(error)}, 503)
-    except NotPermitted:
+    except (NotPermitted, BadToken):
         raise
     except FailoverError as error:
         return _json({"error": str(error)}, 502)

@@ -79,6 +79,19 @@ RUN_ELSEWHERE = {
             "--from-literal CLUSTER=east"
         ),
     ),
+    "It needs an identity provider or a real cluster. tests/sign_on types it.": (
+        (
+            "failover login --controller https://east.example.net:7443 --controller https://west.example.net:7443 "
+            "--ca-file ca.pem"
+        ),
+        "failover login",
+        "failover whoami",
+        "failover dashboard --open",
+        "failover logout",
+        "kubectl get --raw /openid/v1/jwks > policies/east.jwks",
+        "kubectl get --raw /.well-known/openid-configuration",
+        "failover user add emergency --role responder --break-glass",
+    ),
     "It needs an installation. tests/install or tests/e2e types it.": (
         "failover uninstall --with-data",
         "failover install --restore backup",

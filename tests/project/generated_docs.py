@@ -87,6 +87,7 @@ TABLES: dict[str, Callable[[], str]] = {
     "Database": lambda: field_tables("Database"),
     "Schedule": lambda: field_tables("Schedule"),
     "User": lambda: field_tables("User"),
+    "Issuer": lambda: field_tables("Issuer"),
     "Drill": lambda: field_tables("Drill"),
     "Notifier": lambda: field_tables("Notifier"),
     "rules": rules_table,

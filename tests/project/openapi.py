@@ -24,7 +24,7 @@ FAILURES = {
 
 def openapi_text() -> str:
     """The content of `docs/openapi.json`."""
-    routes = list(api.ROUTES.values())
+    routes = [*api.ROUTES.values(), *api.OPEN_ROUTES]
     types = [api_answers.Failure, *(kind for route in routes for kind in (route.request, route.answer))]
     (failure, *schemas), components = msgspec.json.schema_components(
         types, ref_template="#/components/schemas/{name}"
@@ -61,6 +61,8 @@ def _content(schema: Any) -> dict[str, Any]:
 
 def _operation(route: api.Route[Any], fields: Any, request: Any, answer: Any) -> dict[str, Any]:
     found: dict[str, Any] = {"operationId": route.name, "summary": route.about, "x-role": route.role.value}
+    if route in api.OPEN_ROUTES:
+        found = {"operationId": route.name, "summary": route.about, "security": []}
     if route.method == "GET":
         found["parameters"] = [
             {"name": name, "in": "query", "schema": one} for name, one in fields["properties"].items()

@@ -27,10 +27,13 @@ from tests.dashboard.test_server import ask as ask_page
 from tests.dashboard.test_server import serving
 from tests.remote import flood
 from tests.remote.laptops import Laptop, ask, connection_to, token_in
+from tests.sign_on.people import session_for
+from tests.sign_on.provider import Provider, grant, running_provider
 from tests.support.shop import Shop
+from tests.teams.repositories import write
 
 VIEWER = {
-    "traffic",
+    *("traffic", "live-page"),
     *("hello", "status", "standing", "journal", "plan", "survivability", "leave", "probe", "check-live"),
     *("zone-status", "zone-verify", "zone-discover", "policy-get", "policy-history", "policy-stakes"),
     *("policy-suggest", "app-history"),
@@ -76,8 +79,18 @@ FIELDS: dict[str, dict[str, Any]] = {
 
 
 @pytest.fixture(scope="module")
-def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
+def provider() -> Iterator[Provider]:
+    with running_provider() as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory: pytest.TempPathFactory, provider: Provider) -> Iterator[Shop]:
     found = Shop(tmp_path_factory.mktemp("roles"), remote=True, standby=True)
+    grants = (
+        grant(user.rpartition("-")[2], *["shop"] * user.startswith("shop"), groups=user) for user in MAY
+    )
+    write(found.lab.policies / "company.yaml", provider.issuer(*grants))
     for role in ("viewer", "responder"):
         found.lab.add_user(role, role=role)
     for role in ("responder", "admin"):
@@ -103,15 +116,20 @@ def laptop(shop: Shop, user: str, folder: Path, **changes: Any) -> Laptop:
 def test_every_route_of_the_port_has_a_declared_role() -> None:
     nobody: Any = SimpleNamespace()
     app = vantage_app(nobody)
-    UserApi(nobody, nobody).add_to(app)
+    UserApi(nobody, nobody, nobody).add_to(app)
     served = {one.canonical for one in app.router.resources()} - {PROBES_PATH, REPORT_PATH, HEARTBEAT_PATH}
-    assert served == {api.ROUTES[name].path for name in MAY["lab-admin"]}
+    without_token = {"/v1/issuers", "/v1/commands/sign-in"}
+    assert served == {api.ROUTES[name].path for name in MAY["lab-admin"]} | without_token
 
 
+@pytest.mark.parametrize("signs_in", [False, True])
 @pytest.mark.parametrize("user", MAY)
-def test_a_role_opens_its_routes_and_no_other(shop: Shop, user: str) -> None:
+def test_a_role_opens_its_routes_and_no_other(
+    shop: Shop, provider: Provider, user: str, signs_in: bool
+) -> None:
+    bearer = session_for(shop, provider.token(sub=user, groups=[user])) if signs_in else token(shop, user)
     for name, route in api.ROUTES.items():
-        status, answer = ask(shop, token(shop, user), route, FIELDS.get(name))
+        status, answer = ask(shop, bearer, route, FIELDS.get(name))
         assert status in ((200, 400, 409, 422) if name in MAY[user] else (403,)), (name, status, answer)
         assert status == 200 or name not in VIEWER, (name, answer)
         assert "request: " not in str((answer or {}).get("error")), "the request was well formed"
@@ -120,7 +138,13 @@ def test_a_role_opens_its_routes_and_no_other(shop: Shop, user: str) -> None:
 
 
 def test_no_route_opens_without_the_valid_token_of_a_user(shop: Shop) -> None:
-    tokens = ("", "wrong", token(shop, "former"), shop.lab.tokens["elsewhere"].read_text().strip())
+    tokens = (
+        "",
+        "wrong",
+        f"{api.SESSION_PREFIX}wrong",
+        token(shop, "former"),
+        shop.lab.tokens["elsewhere"].read_text().strip(),
+    )
 
     def refusal(route: api.Route[Any], given: str) -> int:
         return ask(shop, given, route, FIELDS.get(route.name), Failover_Vantage="elsewhere")[0]

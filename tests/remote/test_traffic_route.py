@@ -23,8 +23,8 @@ def test_both_documents_are_read_through_the_route(tmp_path: Path) -> None:
         return 1, json.dumps(stored[key].to_document())
 
     def call(route: Any, query: Any, **_: Any) -> Any:
-        return json.loads(asyncio.run(server._read(route, None, query)))
+        return json.loads(asyncio.run(server._read(route, SimpleNamespace(users=[None]), query)))
 
-    server = UserApi(SimpleNamespace(journal_head=0), StoreReads(tmp_path, SimpleNamespace(get=get)))
+    server = UserApi(SimpleNamespace(journal_head=0), StoreReads(tmp_path, SimpleNamespace(get=get)), None)
     reader = RemoteReader(SimpleNamespace(call=call), patient=False)
     assert [recent_traffic(reader), incident_traffic(reader, {"id": "old"})] == list(stored.values())

@@ -13,7 +13,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from . import browser, conda, observers, patroni
+from . import browser, conda, keycloak, observers, patroni
 from .argo_rollouts.build import ARGO
 from .cloudnative_pg import build as cloudnative_pg
 from .gitops import build as gitops
@@ -77,6 +77,16 @@ def install_packages(packages: Sequence[str], *, lists: Path = APT_LISTS) -> boo
     return done.returncode == 0
 
 
+def install_keycloak() -> None:
+    if not shutil.which("mvn") and os.geteuid() == 0 and shutil.which("apt-get"):
+        install_packages(["maven"])
+    say(f"mvn dependency:copy {keycloak.ARTIFACT}: into a cache.")
+    try:
+        keycloak.install()
+    except (OSError, subprocess.SubprocessError) as error:
+        say(f"Keycloak could not be fetched: {error}")
+
+
 def main(*, long: bool = False) -> int:
     """Install and build what may be, then name every tier; exit 1 where a required one cannot run."""
     lacking = any(tier.problem() for tier in DEBIAN_TIERS) or patroni.find_postgresql() is None
@@ -95,6 +105,8 @@ def main(*, long: bool = False) -> int:
             patroni.install()
         except (OSError, subprocess.SubprocessError) as error:
             say(f"Patroni could not be installed: {error}")
+    if long and keycloak.problem():
+        install_keycloak()
     conda.install_missing()
     browser.install_axe()
     try:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from failover.lab.etcd import find_etcd
 
-from . import conda, observers, patroni
+from . import conda, keycloak, observers, patroni
 from .alertmanager import find_alertmanager
 from .argo_rollouts.build import ARGO
 from .bind import find_named
@@ -278,7 +278,8 @@ ARGO_CD = Tier(
     title=f"Argo CD {gitops.ARGO_CD.version}",
     problem=lambda: _delivery_problem((gitops.ARGO_CD,), "git", "redis-server"),
 )
-LONG_TIERS: tuple[Tier, ...] = (CLOUDNATIVE_PG, ARGO_ROLLOUTS, KEDA, FLUX, ARGO_CD)
+KEYCLOAK = Tier(name="keycloak", title=f"Keycloak {keycloak.VERSION}", problem=keycloak.problem)
+LONG_TIERS: tuple[Tier, ...] = (CLOUDNATIVE_PG, ARGO_ROLLOUTS, KEDA, FLUX, ARGO_CD, KEYCLOAK)
 """Only `make test-long` needs and builds these."""
 DEBIAN_TIERS: tuple[Tier, ...] = (
     IMAGE,

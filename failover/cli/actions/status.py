@@ -89,12 +89,14 @@ def _render_status(place: Place, found: Status, output: render.Format, name: str
 
 
 def authenticated_user(place: Place) -> User | None:
-    """Return the authenticated user, or None on a controller's machine, where no role applies."""
+    """Return the authenticated user, or None where no single role applies: on a controller's machine, or with several grants."""
     if place.remote is None:
         return None
     from failover.cli.client.remote import remote_of
 
     hello = remote_of(place.remote).hello
+    if len(hello.get("grants", ())) > 1:
+        return None
     return User(
         name=hello["user"],
         role=Role(hello["role"]),

@@ -13,6 +13,7 @@ from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
 from failover.cli.render import print_message
 from failover.cli.suggestions import no_such
+from failover.model.api import SESSION_PREFIX
 from failover.model.errors import LocalFault
 from failover.secret_files import read_private_file
 
@@ -25,7 +26,8 @@ class ClientContext:
 
     `fleet`: the fleet name that they must report; "" for any. `ca`: PEM; "" for the system's CAs. `lab`: the lab's directory,
     if any. `ca_source`: where the user sets the CA, for messages. `server_name`: the name that the certificate must have, if not
-    the host of the address.
+    the host of the address. Without a `token`, the client signs in with `id_token`, the one in `id_token_file`, or one from
+    GitHub Actions for `github_audience`.
     """
 
     name: str
@@ -36,10 +38,20 @@ class ClientContext:
     lab: str = ""
     server_name: str = ""
     ca_source: str = "`ca` in the client file"
+    id_token: str = field(default="", repr=False)
+    id_token_file: str = ""
+    github_audience: str = ""
 
 
 def is_token(text: str) -> bool:
     return bool(text) and text.isascii() and text.isprintable() and " " not in text
+
+
+def has_static_token(entry: dict[str, Any]) -> bool:
+    """Whether a context of the client file has a token that is no session."""
+    return bool(entry.get("tokenFile")) or not str(entry.get("token") or SESSION_PREFIX).startswith(
+        SESSION_PREFIX
+    )
 
 
 def address_problem(url: str) -> str:
@@ -60,7 +72,12 @@ def address_problem(url: str) -> str:
 
 
 def read_context(files: Sequence[Path], name: str) -> ClientContext:
-    """The context of this name; without a name the current one, or the only one. The first file wins. Raises Stop, LocalFault."""
+    """Raises Stop, LocalFault."""
+    return parse_context(*find_context(files, name))
+
+
+def find_context(files: Sequence[Path], name: str) -> tuple[Path, dict[str, Any]]:
+    """The context of this name, with its file; without a name the current one, or the only one. The first file wins."""
     found: dict[str, tuple[Path, dict[str, Any]]] = {}
     for file in [
         one for one in files if os.path.lexists(one)
@@ -76,14 +93,14 @@ def read_context(files: Sequence[Path], name: str) -> ClientContext:
         )
     if (name := name or next(iter(found))) not in found:
         raise Stop(exit_codes.USAGE, no_such("context", name, list(found)))
-    return _parse_context(*found[name])
+    return found[name]
 
 
 def _private_text(file: Path, what: str) -> str:
-    return _decode_file(read_private_file(file, what), file)
+    return decode_file(read_private_file(file, what), file)
 
 
-def _decode_file(data: bytes, file: Path) -> str:
+def decode_file(data: bytes, file: Path) -> str:
     """Decode the file, replacing look-alike spaces with plain spaces and warning of them. Raises LocalFault."""
     if data.isascii() and b"\0" not in data:
         return data.decode()
@@ -135,7 +152,7 @@ def read_client_file(file: Path) -> dict[str, Any]:
     return {**data, "contexts": contexts}
 
 
-def _parse_context(file: Path, entry: dict[str, Any]) -> ClientContext:
+def parse_context(file: Path, entry: dict[str, Any], *, needs_token: bool = True) -> ClientContext:
     place, urls = f"{file}: context {entry.get('name', '')}", entry.get("controllers")
     if unknown := [str(key)[:20] for key in entry if key not in FIELDS]:
         raise LocalFault(
@@ -155,13 +172,15 @@ def _parse_context(file: Path, entry: dict[str, Any]) -> ClientContext:
         if "tokenFile" in beside
         else str(entry.get("token") or "")
     ).strip()
-    if not is_token(token):
+    if needs_token and not is_token(token):
         raise LocalFault(
             f"{place} needs `token` or `tokenFile`; the token must be printable ASCII without spaces"
+            if token
+            else f"{place} needs `token` or `tokenFile`, or a session: run `failover login`"
         )
     try:
         ca = (
-            _decode_file(beside["caFile"].read_bytes(), beside["caFile"])
+            decode_file(beside["caFile"].read_bytes(), beside["caFile"])
             if "caFile" in beside
             else str(entry.get("ca") or "")
         )

@@ -11,6 +11,9 @@ CONTROLLERS, FLEET = "FAILOVER_CONTROLLERS", "FAILOVER_FLEET"
 CA, CA_FILE = "FAILOVER_CA", "FAILOVER_CA_FILE"
 SERVER_NAME = "FAILOVER_TLS_SERVER_NAME"
 TOKEN = "FAILOVER_TOKEN"  # noqa: S105 - the name of a variable
+ID_TOKEN, ID_TOKEN_FILE = "FAILOVER_ID_TOKEN", "FAILOVER_ID_TOKEN_FILE"
+GITHUB_AUDIENCE = "FAILOVER_GITHUB_AUDIENCE"
+PROOFS = (TOKEN, ID_TOKEN, ID_TOKEN_FILE, GITHUB_AUDIENCE)
 
 
 def context_from(environment: Mapping[str, str]) -> ClientContext:
@@ -20,7 +23,7 @@ def context_from(environment: Mapping[str, str]) -> ClientContext:
     """
     given = {
         name: environment[name].strip()
-        for name in (CONTROLLERS, CA, CA_FILE, TOKEN, FLEET, SERVER_NAME)
+        for name in (CONTROLLERS, CA, CA_FILE, *PROOFS, FLEET, SERVER_NAME)
         if name in environment
     }
     urls = tuple(dict.fromkeys(given.get(CONTROLLERS, "").replace(",", " ").split()))
@@ -29,7 +32,10 @@ def context_from(environment: Mapping[str, str]) -> ClientContext:
     return ClientContext(
         name=f"${CONTROLLERS}",
         controllers=urls,
-        token=given[TOKEN],
+        token=given.get(TOKEN, ""),
+        id_token=given.get(ID_TOKEN, ""),
+        id_token_file=given.get(ID_TOKEN_FILE, ""),
+        github_audience=given.get(GITHUB_AUDIENCE, ""),
         ca=_certificates(given),
         fleet=given.get(FLEET, ""),
         server_name=given.get(SERVER_NAME, ""),
@@ -39,7 +45,13 @@ def context_from(environment: Mapping[str, str]) -> ClientContext:
 
 def _problems(given: Mapping[str, str], urls: tuple[str, ...]) -> Iterator[str]:
     yield from (f"${name} is empty" for name, value in given.items() if not value)
-    yield from (f"${name} is not set" for name in (CONTROLLERS, TOKEN) if name not in given)
+    if CONTROLLERS not in given:
+        yield f"${CONTROLLERS} is not set"
+    proofs = [f"${name}" for name in PROOFS if name in given]
+    if not proofs:
+        yield f"${TOKEN} is not set, nor is ${ID_TOKEN}, ${ID_TOKEN_FILE} or ${GITHUB_AUDIENCE}"
+    if proofs[1:]:
+        yield f"set only one of {' and '.join(proofs)}"
     if (CA in given) == (CA_FILE in given):
         yield f"set exactly one of ${CA} and ${CA_FILE}"
     if given.get(CONTROLLERS) and (not urls or any(map(address_problem, urls))):

@@ -26,6 +26,7 @@ from urllib.parse import urlencode, urlsplit
 from failover.cli import clock, exit_codes
 from failover.cli.client.client_file import ClientContext
 from failover.cli.client.proxy import ProxyFailure, connection_to, route_to
+from failover.cli.client.sign_in import GREETING, NO_ANSWER, describe_error, exchange, own_id_token, tls_for
 from failover.cli.client.waiting import print_inventory_wait
 from failover.cli.exit_codes import Stop
 from failover.cli.refusals import stop_for
@@ -51,8 +52,6 @@ changes something may have arrived.
 RETRY_DELAY_S = 0.2
 MISDIRECTED_MAX = 3
 RETRY_STATUSES = (408, 421, 429, 503)
-GREETING = "greeting"
-NO_ANSWER = (OSError, http.client.HTTPException, ValueError, EOFError)
 
 
 class NoController(Exception):
@@ -77,14 +76,8 @@ class Remote:
 
     def __init__(self, context: ClientContext) -> None:
         self.context = context
-        try:
-            self._tls = ssl.create_default_context(
-                cadata=context.ca.encode("ascii", "replace").decode() or None
-            )
-        except (ssl.SSLError, ValueError, TypeError):
-            raise Stop(
-                exit_codes.ERROR, f"context {context.name}: {context.ca_source} is not a PEM certificate"
-            ) from None
+        self._tls = tls_for(context)
+        self._token, self._renews_at = context.token, float("inf") if context.token else 0.0
         self._routes = {url: route_to(url) for url in context.controllers}
         self._line: ControllerLink | None = None
         self._hello: api_answers.Hello | None = None
@@ -96,8 +89,18 @@ class Remote:
         hello: api_answers.Hello = self._hello or self.call(api.HELLO, api.Nothing())
         return hello
 
+    def _sign_in_if_due(self) -> None:
+        """Gets the session of a pipeline or pod, which stays in memory, and a new one in its last tenth. Raises Stop."""
+        if time.time() >= self._renews_at:
+            signed_in, now = exchange(self.context, own_id_token(self.context)), time.time()
+            self._token, self._renews_at = (
+                signed_in["session"],
+                now + max(1.0, 0.9 * (signed_in["expires"] - now)),
+            )
+
     def answering(self) -> dict[str, api_answers.Hello]:
         """Return the `hello` answer of every reachable controller, by address."""
+        self._sign_in_if_due()
         with ThreadPoolExecutor(len(self.context.controllers)) as pool:
             lines = [
                 one
@@ -110,12 +113,13 @@ class Remote:
 
     def only(self, url: str, hello: api_answers.Hello) -> "Remote":
         """Return a client for only the controller at `url`, whether leader or standby."""
-        found = Remote(replace(self.context, controllers=(url,)))
+        found = Remote(replace(self.context, controllers=(url,), token=self._token))
         found._hello = hello
         return found
 
     def call(self, route: api.Route[api.Q], request: api.Q, *, patient: bool = True) -> Any:
         """Send a request, with retries, and return the answer. `patient`: wait for a new leader. Raises Stop."""
+        self._sign_in_if_due()
         fields = vars(request)
         body = json.dumps(fields).encode() if route.method == "POST" else None
         if len(body or b"") > route.bytes_max:
@@ -154,7 +158,7 @@ class Remote:
                 ) from None
             return None
         except NO_ANSWER as error:
-            attempt.why = f"the connection ended before the answer: {_describe_error(error)}"
+            attempt.why = f"the connection ended before the answer: {describe_error(error)}"
             self._disconnect()
             return None
         if status == 200:
@@ -259,7 +263,7 @@ class Remote:
             return NoController(sentence, final=Stop(exit_codes.ERROR, sentence) if error.final else None)
         except NO_ANSWER as error:
             connection.close()
-            return NoController(f"{route}: {_describe_error(error)}")
+            return NoController(f"{route}: {describe_error(error)}")
         if (
             status != 200
             or not isinstance(answer, dict)
@@ -291,7 +295,7 @@ class Remote:
     ) -> tuple[int, Any]:
         """Send one HTTP request, and return the status and the decoded answer."""
         headers = {
-            "Authorization": f"Bearer {self.context.token}",
+            "Authorization": f"Bearer {self._token}",
             "Content-Type": "application/json",
             "Accept-Encoding": "gzip",
             api.VERSION_HEADER: str(api.API_VERSION),
@@ -381,12 +385,6 @@ def _rank(hello: api_answers.Hello) -> tuple[bool, bool]:
 def _is_closed(connection: http.client.HTTPSConnection) -> bool:
     """Whether the connection is closed. An idle socket becomes readable only when the peer closes it."""
     return connection.sock is None or bool(select.select([connection.sock], [], [], 0)[0])
-
-
-def _describe_error(error: Exception) -> str:
-    if isinstance(error, TimeoutError):
-        return "no answer in time"
-    return one_line(getattr(error, "strerror", None) or str(error) or type(error).__name__, 120).lower()
 
 
 def _error_for_response(status: int, answer: dict[str, Any], route: api.Route[Any]) -> Stop:

@@ -101,6 +101,10 @@ NewCa = Annotated[
         help="Create a new CA and renew the certificates with it. Use this if the old CA's key is lost.",
     ),
 ]
+NewSessionKey = Annotated[
+    bool,
+    typer.Option("--new-session-key", help="Replace the key of single sign-on, which ends every session."),
+]
 PrintTo = Annotated[
     Path | None,
     _option("--print", "DIR", "Write Helm values and manifests to this directory, and change nothing."),
@@ -126,6 +130,7 @@ def install(
     admin: Annotated[str, _option("--admin", "NAME", "Name of the first admin user.")] = "admin",
     renew: Annotated[bool, typer.Option("--renew", help="Replace the certificates.")] = False,
     new_ca: NewCa = False,
+    new_session_key: NewSessionKey = False,
     replace: Annotated[
         str, _option("--replace", "CLUSTER", "Replace a permanently lost controller and etcd member.")
     ] = "",
@@ -163,6 +168,7 @@ def install(
         admin=admin,
         renew=renew,
         new_ca=new_ca,
+        new_session_key=new_session_key,
         replace=replace,
         restore=restore,
         adopt=adopt,

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from failover.cli import render
+from failover.cli import exit_codes, render
 from failover.cli.app import (
     LOOK_PANEL,
     HealthAddress,
@@ -13,6 +13,7 @@ from failover.cli.app import (
     Logs,
     Output,
     Policies,
+    SessionKeyFile,
     State,
     app,
     notify_app,
@@ -70,10 +71,30 @@ def dashboard(
             "--login", help="Require a user's token even on a loopback address, for example behind a proxy."
         ),
     ] = False,
+    session_key: SessionKeyFile = None,
+    opens: Annotated[
+        bool,
+        typer.Option(
+            "--open", help="Serve nothing, but open the fleet's live page as the client file's user."
+        ),
+    ] = False,
+    url: Annotated[
+        str,
+        typer.Option(
+            "--url", help="With --open: the page's address, if not the one that the controller knows."
+        ),
+    ] = "",
     health: HealthAddress = "",
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
     """Serve the live status page until Ctrl-C. The page is read-only, and works while the controller is down."""
+    if opens:
+        from failover.cli.login import open_live_page
+
+        open_live_page(place_of(state), url)
+        return
+    if url:
+        raise Stop(exit_codes.USAGE, "--url needs --open")
     from failover.cli.processes import configure_process, run_dashboard
 
     configure_process(health, json_logs=log_format is LogFormat.JSON)
@@ -84,4 +105,5 @@ def dashboard(
         key=key,
         password_file=password_file,
         login=login,
+        session_key=session_key,
     )

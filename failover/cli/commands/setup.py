@@ -13,6 +13,7 @@ from failover.cli.app import (
     Logs,
     Output,
     Policies,
+    SessionKeyFile,
     State,
     StoreCa,
     StoreCert,
@@ -156,6 +157,7 @@ def run(
     member_cert: MemberCert = None,
     ca_cert: CaCert = None,
     backup_settings: BackupSettings = None,
+    session_key: SessionKeyFile = None,
     health: HealthAddress = "",
     log_format: Logs = LogFormat.TEXT,
 ) -> None:
@@ -193,6 +195,7 @@ def run(
         member_certificate=member_cert,
         authority=ca_cert,
         backup_settings=backup_settings,
+        session_key=session_key,
     )
 
 

@@ -1,4 +1,4 @@
-"""The commands for remote users: `user add`, and `policy diff`, `suggest`, `push`, `get`, `history`, `rollback`."""
+"""The commands for remote users: `login`, `logout`, `whoami`, `user add`, and `policy diff`, `suggest`, `push`, `get`, `history`, `rollback`."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from failover.cli import advice, render
-from failover.cli.app import Output, Policies, Reason, State, Yes, policy_app, user_app
+from failover.cli.app import SETUP_PANEL, Output, Policies, Reason, State, Yes, app, policy_app, user_app
 from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
 from failover.model.user import Role
@@ -32,6 +32,51 @@ UndoTeamPush = Annotated[
 def _with_folder(state: Path | None, directory: Path | None) -> Place:
     advice.remember("--policies", str(directory or ""))
     return replace(place_of(state, directory), named=True)
+
+
+@app.command(rich_help_panel=SETUP_PANEL)
+def login(
+    controller: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--controller",
+            metavar="URL",
+            help="Controller address (repeatable), if you have no client file yet.",
+        ),
+    ] = None,
+    ca_file: Annotated[
+        Path | None, typer.Option("--ca-file", help="CA of the controllers' certificates.")
+    ] = None,
+    issuer: Annotated[
+        str, typer.Option("--issuer", metavar="NAME", help="The Issuer, if the policy has several.")
+    ] = "",
+    id_token_file: Annotated[
+        Path | None,
+        typer.Option(
+            "--id-token-file", help="Use this ID token instead of the device flow; - is the standard input."
+        ),
+    ] = None,
+) -> None:
+    """Sign in at your identity provider, and save the session in the client file."""
+    from failover.cli.login import login as sign_in
+
+    sign_in(controller or (), ca_file, issuer, id_token_file)
+
+
+@app.command(rich_help_panel=SETUP_PANEL)
+def logout() -> None:
+    """Remove the session from the client file."""
+    from failover.cli.login import logout as sign_out
+
+    sign_out()
+
+
+@app.command(rich_help_panel=SETUP_PANEL)
+def whoami(state: State = None, output: Output = render.Format.TABLE) -> None:
+    """Show as whom the controllers know you, with your roles and their expiry."""
+    from failover.cli.login import whoami as show
+
+    show(place_of(state), output)
 
 
 @user_app.command("add")
@@ -64,6 +109,9 @@ def user_add(
         ),
     ] = "",
     rotate: Annotated[bool, typer.Option("--rotate", help="Give an existing user a second token.")] = False,
+    break_glass: Annotated[
+        bool, typer.Option("--break-glass", help="Keep the user for emergencies, and announce each use.")
+    ] = False,
     out: Annotated[Path | None, typer.Option("--out", help="The client file. Default: NAME.config.")] = None,
     policies: Policies = None,
 ) -> None:
@@ -79,6 +127,7 @@ def user_add(
         applications=application or (),
         expires=expires,
         rotate=rotate,
+        break_glass=break_glass,
         out=out,
     )
 

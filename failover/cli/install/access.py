@@ -9,8 +9,8 @@ from typing import Any
 import yaml
 
 from failover.cli import exit_codes, render
-from failover.cli.client.client_file import ClientContext, read_client_file, read_context
-from failover.cli.directories import CONFIG_VARIABLE, default_client_file
+from failover.cli.client.client_file import ClientContext, has_static_token, read_client_file, read_context
+from failover.cli.directories import client_files
 from failover.cli.exit_codes import Stop
 from failover.cli.install.files import PROBE_SECRETS, probe_file_names
 from failover.cli.membership.files import write_atomically, write_private
@@ -26,18 +26,16 @@ class ClientFile:
     """The client file with a context for this fleet, or else the first file. `context`: that context, if any."""
 
     def __init__(self, fleet: str) -> None:
-        files = [Path(one) for one in os.environ.get(CONFIG_VARIABLE, "").split(":") if one] or [
-            default_client_file()
-        ]
+        files = client_files()
         self._fleet, self.path = fleet, files[0]
         self.context: ClientContext | None = None
         for file in (one for one in reversed(files) if one.exists()):
             data = read_client_file(file)
-            names = [
-                str(one.get("name"))
-                for one in data["contexts"]
-                if (one.get("fleet") or one.get("name")) == fleet
+            entries = [
+                entry for entry in data["contexts"] if (entry.get("fleet") or entry.get("name")) == fleet
             ]
+            # A static token also works with a new session key, and after a restore.
+            names = [str(entry.get("name")) for entry in [*filter(has_static_token, entries)] or entries]
             if names:
                 chosen = data.get("currentContext")
                 self.path, self.context = file, read_context([file], chosen if chosen in names else names[0])

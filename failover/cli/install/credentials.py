@@ -1,10 +1,11 @@
-"""Creates and renews each component's Secret, with its trusted CAs, certificate and token.
+"""Creates and renews each component's Secret, with its trusted CAs, certificate and token. Controllers also share the
+key that signs sessions.
 
 A `part` is a component, such as the controller or etcd. A `site` is a cluster of the installation.
 """
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -49,6 +50,7 @@ class InstallKeys:
             (site, part): site.secret(part) for site in layout.sites for part in _with_secrets(site)
         }
         self._tokens = {key: held.get("token") or new_token().encode() for key, held in self._held.items()}
+        self._session_key = _session_key(self._held.values(), renew=wanted.new_session_key)
         self._authority = ca_file.read_authority(folder)
         self._trusted, leaves = (
             [one for held in self._held.values() for one in authority.certificates_in(held.get(name, b""))]
@@ -85,6 +87,9 @@ class InstallKeys:
         found = (
             ["new certificates"] if any(one is site for one, _ in self._parts_needing_certificate()) else []
         )
+        held_key = self._held.get((site, "controller"), {}).get(authority.SESSION_KEY_FILE)
+        if held_key not in (None, self._session_key):
+            found.append("new session key, which ends its sessions")
         return found or (
             ["Secrets"]
             if any(self._content(site, part) != self._held[site, part] for part in _with_secrets(site))
@@ -118,6 +123,7 @@ class InstallKeys:
             self._held[site, part]
             | {"ca.crt": self.trust}
             | ({} if part == "etcd" else {"token": self._tokens[site, part]})
+            | ({authority.SESSION_KEY_FILE: self._session_key} if part == "controller" else {})
         )
 
     def _parts_needing_certificate(self) -> list[tuple[Site, str]]:
@@ -131,6 +137,12 @@ class InstallKeys:
                 or not authority.is_good_for(held.get("tls.crt", b""), _hosts(site, part), RENEWED_BEFORE)
             )
         ]
+
+
+def _session_key(secrets: Iterable[Mapping[str, bytes]], *, renew: bool) -> bytes:
+    """The controllers' common key. If they differ, a replacement was interrupted, and no old key may come back."""
+    keys = {secret[authority.SESSION_KEY_FILE] for secret in secrets if authority.SESSION_KEY_FILE in secret}
+    return keys.pop() if len(keys) == 1 and not renew else authority.new_session_key()
 
 
 def _with_secrets(site: Site) -> list[str]:

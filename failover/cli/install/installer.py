@@ -66,6 +66,7 @@ from failover.cli.pushing import active_and_local_policy, preview_changes
 from failover.cli.run_plan import confirm
 from failover.cli.views.policy_diff import show_changes
 from failover.model import api, api_answers
+from failover.model.api import SESSION_PREFIX
 from failover.model.codec import to_plain
 from failover.model.connections import why_connection_failed
 from failover.model.endpoints import is_reachable
@@ -140,6 +141,15 @@ class Installer:
         bundle_of(result, place.policies, b"")  # refuses a policy that holds a secret
         self._client = access.ClientFile(self._fleet)
         self._client_before = self._client.context
+        if (
+            wanted.new_session_key
+            and self._client.context
+            and self._client.context.token.startswith(SESSION_PREFIX)
+        ):
+            raise Stop(
+                exit_codes.USAGE,
+                "--new-session-key would end your own session: use a static admin's client file",
+            )
         self._new_admin = access.needs_admin(self._policy, self._client, wanted.admin, has_store=has_store)
         self._entries = None if has_store or self._restored else first_store.local_entries(place, self._fleet)
         self._credentials = InstallKeys(

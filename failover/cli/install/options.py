@@ -26,6 +26,7 @@ class InstallOptions:
     admin: str = "admin"
     renew: bool = False
     new_ca: bool = False
+    new_session_key: bool = False
     replace: str = ""
     restore: str = ""
     backup: bool = True

@@ -1,6 +1,6 @@
 """Authorizes commands by the user's role and by the applications to which the user is limited."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from failover.controller.state.context import Context
@@ -47,6 +47,48 @@ def require_route(user: User, route: api.Route[Any]) -> None:
             f"{join_abbreviated(user.applications)}, but `{route.name}` affects the whole "
             "fleet"
         )
+
+
+def users_for_route(users: Sequence[User], route: api.Route[Any]) -> tuple[User, ...]:
+    """Those of one sender's grants that allow this route. Raises NotPermitted if none does."""
+    allowed, refusals = list[User](), list[NotPermitted]()
+    for user in users:
+        try:
+            require_route(user, route)
+            allowed.append(user)
+        except NotPermitted as error:
+            refusals.append(error)
+    if not allowed:
+        raise refusal_of_all(refusals)
+    return tuple(allowed)
+
+
+def refusal_of_all(refusals: Sequence[NotPermitted]) -> NotPermitted:
+    """Joins the refusals of one sender's grants."""
+    if len(reasons := dict.fromkeys(map(str, refusals))) == 1:
+        return refusals[0]
+    return NotPermitted(f"one grant must allow the whole command, but none does: {'; '.join(reasons)}")
+
+
+def may_start(context: Context, user: User, request: api.Planning) -> bool:
+    """Whether the user may start the run, as far as the request shows without its plan."""
+    try:
+        require_route(user, api.START)
+        authorize_request(context, user, api.START, request)
+        if user.applications and request.kind in (RunKind.SWITCH, RunKind.REJOIN):
+            _require_among(user, _users_of_database(context.policy, request.domain.rpartition("/")[2]))
+    except NotPermitted:
+        return False
+    return True
+
+
+def _users_of_database(policy: Policy, database: str) -> list[str]:
+    applications = policy.applications
+    return [
+        application.name
+        for application in applications
+        if any(use.database == database for use in application.databases)
+    ]
 
 
 def _require_role(user: User, role: Role, what: str) -> None:
@@ -108,8 +150,7 @@ def why_not_permitted(
         authorize_request(context, user, api.START, request)
         require_own_applications(user, plan, superseded)
         if user.applications and plan.run_kind.about_database:  # a refused plan names no application
-            uses = ((one.name, use.database) for one in context.policy.applications for use in one.databases)
-            _require_among(user, (name for name, database in uses if database == plan.domain.name))
+            _require_among(user, _users_of_database(context.policy, plan.domain.name))
         require_no_adoption(user, plan, context.policy)
     except NotPermitted as error:
         return str(error)

@@ -169,6 +169,7 @@ class PolicyCommands:
         result = await asyncio.to_thread(source.validate, bundle)
         refuse_steps_during_upgrade(self._context, result.policy)
         before = self._context.policy
+        self._check_sign_on(result.policy, request)
         if before.fleet.name and result.policy.fleet.name != before.fleet.name:
             raise _refused(
                 "other-fleet",
@@ -193,6 +194,22 @@ class PolicyCommands:
         if result.teams or request.undoes or (known and known[-1].has_teams):
             result = await self._with_teams(source, bundle, request)
         return bundle, result
+
+    def _check_sign_on(self, after: Policy, request: api.Pushing) -> None:
+        """Raises UsageError while a controller could not read the policy, and Refused if it lets a denied person in again."""
+        older = [peer.name for peer in self._context.controllers() if not peer.reads_issuers]
+        if older and (after.issuers or any(user.break_glass for user in after.users)):
+            raise UsageError(
+                f"upgrade {join_abbreviated(older)} first: older controllers cannot read an Issuer or `breakGlass`"
+            )
+        denied = {issuer.name: set(issuer.deny) for issuer in self._context.policy.issuers}
+        for issuer in () if request.restores_tokens else after.issuers:
+            if admitted := sorted(denied.get(issuer.name, set()).difference(issuer.deny)):
+                raise _refused(
+                    "revoked-token",
+                    f"this push would remove {join_abbreviated(admitted)} from the `deny` list of Issuer {issuer.name}: "
+                    "your folder may be out of date. To let them in again, add --restore-tokens",
+                )
 
     async def _with_teams(
         self, source: StoredPolicySource, bundle: Bundle, request: api.Pushing

@@ -2,19 +2,20 @@
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
 from failover.controller.decisions.hold_commands import complete_release
-from failover.controller.decisions.permissions import authorize_request
+from failover.controller.decisions.permissions import authorize_request, may_start, refusal_of_all
 from failover.controller.decisions.verbs import read_request
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
 from failover.model import api
 from failover.model.codec import digest
-from failover.model.errors import Conflict, NotLeader, Refused, StandsBy, StoreError, UsageError
+from failover.model.errors import Conflict, NotLeader, NotPermitted, Refused, StandsBy, StoreError, UsageError
 from failover.model.journal import RequestAnswered
 from failover.model.user import User
+from failover.model.values import replace
 
 ExecuteRequest = Callable[[api.Route[Any], api.Request, Caller], Awaitable[api.Data]]
 RequestKey = tuple[str, str]
@@ -30,23 +31,21 @@ class RemoteCommands:
         self._context, self._carry_out = context, carry_out
         self._tasks: dict[RequestKey, tuple[str, asyncio.Task[api.Data]]] = {}
 
-    async def execute(self, user: User, route: api.Route[Any], fields: api.Data, request_id: str) -> api.Data:
+    async def execute(
+        self, users: Sequence[User], route: api.Route[Any], fields: api.Data, request_id: str
+    ) -> api.Data:
         """Authorize and execute a remote command. Raises NotLeader, NotPermitted, and the command's errors.
 
-        `fields`: the request as received, whose digest identifies a retry.
+        `users`: the sender's grants that allow the route. `fields`: the request as received, whose digest identifies a retry.
         """
-        request = read_request(route, fields)
+        request, user = read_request(route, fields), users[0]
         try:
             if route.leader:
                 require_leader(self._context)
         except NotLeader as error:
             raise StandsBy(str(error), holder="") from None
         if not route.changes:
-            return await self._carry_out(
-                route,
-                authorize_request(self._context, user, route, request),
-                Caller(actor=user.name, user=user),
-            )
+            return await self._by_one_grant(users, route, request, Caller(actor=user.name))
         sent = {key: value for key, value in fields.items() if key != "secrets"}
         mark = await asyncio.to_thread(digest, {**sent, "verb": route.name, "actor": user.name})
         key = (user.name, request_id)
@@ -54,21 +53,21 @@ class RemoteCommands:
             blank = RequestAnswered(
                 request=request_id, actor=user.name, verb=route.name, digest=mark, answer=""
             )
-            self._tasks[key] = (mark, asyncio.ensure_future(self._execute_once(user, route, request, blank)))
+            self._tasks[key] = (mark, asyncio.ensure_future(self._execute_once(users, route, request, blank)))
             self._tasks[key][1].add_done_callback(lambda task: self._forget(key, task))
         first, task = self._tasks[key]
         _require_same(first, mark)
         return await asyncio.shield(task)  # it goes on if the connection is cut
 
     async def _execute_once(
-        self, user: User, route: api.Route[Any], request: api.Request, blank: RequestAnswered
+        self, users: Sequence[User], route: api.Route[Any], request: api.Request, blank: RequestAnswered
     ) -> api.Data:
         """Execute the command and journal its answer (the receipt), or return the recorded answer if this is a retry.
 
         `blank` is the receipt without its answer.
         """
-        context, key = self._context, (user.name, blank.request)
-        caller = Caller(actor=user.name, user=user, brief=True, blank_receipt=blank)
+        context, key = self._context, (blank.actor, blank.request)
+        caller = Caller(actor=blank.actor, brief=True, blank_receipt=blank)
         require_leader(self._context)
         if (known := context.journal.receipts.known.get(key)) is not None:
             _require_same(known[0].digest, blank.digest)
@@ -76,7 +75,7 @@ class RemoteCommands:
             await complete_release(context, answer, known[1])
             return answer
         try:
-            answer = await self._carry_out(route, authorize_request(context, user, route, request), caller)
+            answer = await self._by_one_grant(users, route, request, caller)
         except Refused:
             require_leader(self._context)  # without the lease, its refusal is not the last word
             raise
@@ -85,6 +84,22 @@ class RemoteCommands:
                 caller.receipt({name: value for name, value in answer.items() if name != "plan"})
             )
         return answer
+
+    async def _by_one_grant(
+        self, users: Sequence[User], route: api.Route[Any], request: api.Request, caller: Caller
+    ) -> api.Data:
+        """Carries out the command as the first of the sender's grants that allows all of it. Raises NotPermitted."""
+        context, refusals = self._context, list[NotPermitted]()
+        if isinstance(planning := request, api.Planning):
+            # A grant narrows a plan to its applications, so the preview and the start must use the same one.
+            users = sorted(users, key=lambda user: not may_start(context, user, planning))
+        for user in users:
+            try:
+                narrowed = authorize_request(context, user, route, request)
+                return await self._carry_out(route, narrowed, replace(caller, user=user))
+            except NotPermitted as error:
+                refusals.append(error)
+        raise refusal_of_all(refusals)
 
     def _forget(self, key: RequestKey, task: asyncio.Task[api.Data]) -> None:
         """Drop a finished request from memory, unless it was refused. Only the latest `REFUSALS_KEPT` refusals stay."""

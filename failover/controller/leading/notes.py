@@ -49,6 +49,9 @@ class Note:
     reads_untested_applications: bool = False
     reads_steps: bool = False
     reads_recovery: bool = False
+    reads_issuers: bool = False
+    emergency_users: tuple[str, ...] = later(())
+    """The users with `breakGlass` that this standby has just seen. Only the leader sends notifications."""
     volume: Space | None = None
     backups: BackupState | None = None
     bursts: BurstOrder | None = later(None)

@@ -10,6 +10,7 @@ from contextlib import suppress
 from failover.controller.leading.fitness import Fitness
 from failover.controller.leading.notes import Note, NoteWriter, ObservationIds, read_note
 from failover.controller.state.context import Context
+from failover.controller.state.notices import EMERGENCY_EVERY_S, EMERGENCY_USE
 from failover.controller.state.observation_queue import Inbox
 from failover.model.backups import BackupState
 from failover.model.bursts import BurstOrder
@@ -93,11 +94,12 @@ class Peers:
         heard = [
             self._inbox.seen.get(one.name, float("-inf")) for one in fleet.vantages if not one.controller
         ]
+        is_acting = context.leadership.acting(now)
         return Note(
             holder=context.ports.identity.holder,
             turn=self._turn,
             heard=tuple((one.holder, one.turn) for one in self._notes.values()),
-            acting=context.leadership.acting(now),
+            acting=is_acting,
             vantages=sum(now.mono - at < ALIVE_S for at in heard),
             clusters=sum(name not in context.observed.inventory_errors for name in context.observed.read_at),
             unfit=self.unfit,
@@ -112,6 +114,10 @@ class Peers:
             reads_untested_applications=True,
             reads_steps=True,
             reads_recovery=True,
+            reads_issuers=True,
+            emergency_users=()
+            if is_acting
+            else context.notices.subjects(EMERGENCY_USE, now, EMERGENCY_EVERY_S / 2),
             reads_standby_drills=True,
             bursts=self.bursts,
             backups=context.backups if context.backups != BackupState() else None,
@@ -134,6 +140,8 @@ class Peers:
         if earliest is None or repeated or now.mono - earliest > ALIVE_S:
             return False
         self._alive_at[name], report = now.mono, note.report
+        for user in note.emergency_users if context.leadership.acting(now) else ():
+            context.note_emergency_use(user)
         others = {one.name for one in context.policy.fleet.vantages if one.controller} - {
             self.own_report and self.own_report.vantage
         }
@@ -235,6 +243,7 @@ class Peers:
             reads_untested_applications=note.reads_untested_applications,
             reads_steps=note.reads_steps,
             reads_recovery=note.reads_recovery,
+            reads_issuers=note.reads_issuers,
             reads_standby_drills=note.reads_standby_drills,
         )
 

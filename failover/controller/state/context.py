@@ -22,7 +22,7 @@ from failover.controller.state.images import Away, ImageTracker
 from failover.controller.state.kept_counts import KeptCounts
 from failover.controller.state.leadership import Leadership
 from failover.controller.state.name_samples import NameSamples
-from failover.controller.state.notices import Notices
+from failover.controller.state.notices import EMERGENCY_EVERY_S, EMERGENCY_USE, Notices
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.pod_starts import pod_startup_s, step_durations_s
 from failover.controller.state.releases import Releases
@@ -647,6 +647,14 @@ class Context:
         """Reports a one-off problem: emits an event, and shows a warning in `status` for a while."""
         self.emit_event(name, sentence, **fields)
         self.notices.add(name, about, sentence, self.now())
+
+    def note_emergency_use(self, user: str) -> None:
+        """Announces that the token of a user with `breakGlass` was used, here or at another controller."""
+        if user not in self.notices.subjects(EMERGENCY_USE, self.now(), EMERGENCY_EVERY_S):
+            sentence = (
+                f"The emergency user {user} is in use. Find out by whom, and replace its token afterwards."
+            )
+            self.notice(EMERGENCY_USE, sentence, about=user, user=user)
 
     def emit_event(self, name: str, sentence: str, **fields: object) -> None:
         """Emit a telemetry event. Only conditions page."""

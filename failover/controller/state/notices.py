@@ -9,6 +9,8 @@ from failover.status.document import Notice
 KEPT_S = 300.0
 """Long enough for every scrape of the metrics to see its condition."""
 NOTICES_MAX = 20
+EMERGENCY_USE, EMERGENCY_EVERY_S = "user.emergency", 60.0
+"""The notice that a user with `breakGlass` has sent a request, and how often it is renewed while that goes on."""
 
 
 @dataclass(slots=True)
@@ -25,6 +27,11 @@ class Notices:
             Notice(code=code, subject=subject, sentence=sentence, at=to_plain(now.wall)),
         )
         self._latest = dict(list(self._latest.items())[-NOTICES_MAX:])
+
+    def subjects(self, code: str, now: Now, within_s: float) -> tuple[str, ...]:
+        """The subjects of the notices with this code that are at most `within_s` old."""
+        fresh = (notice for at, notice in self._latest.values() if now.mono - at <= within_s)
+        return tuple(notice["subject"] for notice in fresh if notice["code"] == code)
 
     def recent(self, now: Now) -> list[Notice]:
         """Returns the notices of the last `KEPT_S`, and forgets older ones."""

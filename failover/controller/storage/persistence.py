@@ -37,7 +37,7 @@ from failover.supervision import cancel_and_wait, start_task
 
 DEMAND_KEY = "demand"
 IDENTITIES_KEY = "identities"
-USERS_KEY = "users"
+USERS_KEY, ISSUERS_KEY = "users", "issuers"
 INVENTORY_KEY = "inventory/"
 OBJECTS_KEY = "objects/"
 """The key prefix of each cluster's object ledger, for readers without a controller. A controller derives it from the journal."""
@@ -144,7 +144,8 @@ class StatePersistence:
 
     async def load_identities(self) -> None:
         """Loads the identities of all clusters. A person may have accepted a new one while this controller was a standby."""
-        await self._read(USERS_KEY)  # so that ours replace those of the last leader
+        for key in (USERS_KEY, ISSUERS_KEY):
+            await self._read(key)  # so that ours replace those of the last leader
         identities = await self._read(IDENTITIES_KEY)
         if identities is not None:
             self._context.observed.identities.update(json.loads(identities))
@@ -313,9 +314,11 @@ class StatePersistence:
             self._own_incidents, self._incidents_owed = text, False
 
     async def _write_users(self) -> None:
-        """Saves the policy's users for the dashboard, which reads only the store."""
-        if (users := self._context.policy.users) or USERS_KEY in self._written:
-            await self._write(USERS_KEY, canonical_json(users))
+        """Saves the policy's users and issuers for the dashboard, which reads only the store."""
+        policy = self._context.policy
+        for key, entries in ((USERS_KEY, policy.users), (ISSUERS_KEY, policy.issuers)):
+            if entries or key in self._written:
+                await self._write(key, canonical_json(entries))
 
     async def _write_health(self, now: Now) -> None:
         self._held = self._hold_downs(now)

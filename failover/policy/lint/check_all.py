@@ -23,6 +23,7 @@ from failover.policy.lint.drills import check_drills
 from failover.policy.lint.fleet import check_fleet
 from failover.policy.lint.guards import check_guards
 from failover.policy.lint.health_checks import check_route53_health_checks
+from failover.policy.lint.issuers import check_issuers
 from failover.policy.lint.known_names import KnownNames
 from failover.policy.lint.metrics import check_metrics
 from failover.policy.lint.notifiers import check_notifiers
@@ -45,6 +46,7 @@ NON_FLEET_KINDS = (
     "Drill",
     "Notifier",
     "User",
+    "Issuer",
 )
 
 
@@ -94,6 +96,7 @@ def check_all(
     yield from check_drills(parsed, broken, known)
     yield from check_notifiers(parsed, broken)
     yield from check_users(parsed, broken)
+    yield from check_issuers(parsed, broken)
 
 
 def _report_missing_fleet(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) -> Iterator[Problem]:
