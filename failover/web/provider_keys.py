@@ -1,7 +1,6 @@
 """Fetches the identity providers' public keys, and keeps them in the state directory for a restart during an outage."""
 
 import asyncio
-import json
 import ssl
 import time
 from collections.abc import Iterable
@@ -86,7 +85,8 @@ class ProviderKeys:
         if fetch is None or (fetch.done() and time.monotonic() - began >= pause_s):
             fetch = asyncio.create_task(self._fetch(issuer))
             self._fetches[issuer.url] = (time.monotonic(), fetch)
-        await asyncio.shield(fetch)
+        if not fetch.done():
+            await asyncio.shield(fetch)
 
     async def _fetch(self, issuer: Issuer) -> None:
         try:
@@ -123,6 +123,6 @@ async def _get_json(session: aiohttp.ClientSession, url: str) -> Any:
             if len(body := body + part) > KEYS_BYTES_MAX:
                 raise ValueError(f"the answer of {url} is larger than {KEYS_BYTES_MAX >> 20} MiB")
     try:
-        return json.loads(body)
-    except ValueError:
+        return msgspec.json.decode(body)
+    except (ValueError, msgspec.DecodeError):
         raise ValueError(f"the answer of {url} is not JSON") from None

@@ -125,7 +125,10 @@ class SignOn:
     async def refresh_keys(self) -> None:
         """Runs until cancelled."""
         while True:
-            await self._provider_keys.refresh(self._context.policy.issuers)
+            try:
+                await self._provider_keys.refresh(self._context.policy.issuers)
+            except Exception as error:  # no answer of a provider may stop the controller
+                self._context.report_defect(error)
             await asyncio.sleep(POLICY_POLL_S)
 
     def causes(self) -> Iterator[Cause]:

@@ -187,12 +187,12 @@ def test_a_service_account_pushes_its_teams_policy_and_nothing_else(
     def token_of(account: str, *audiences: str) -> dict[str, str]:
         path = f"/api/v1/namespaces/default/serviceaccounts/{account}/token"
         (tmp_path / "token").write_text(
-            control_plane.admin.post(path, {"spec": {"audiences": audiences}})["status"]["token"]
+            control_plane.admin.create(path, {"spec": {"audiences": audiences}})["status"]["token"]
         )
         return {"FAILOVER_ID_TOKEN_FILE": str(tmp_path / "token")}
 
     for name in ("alpha", "other"):
-        control_plane.admin.post("/api/v1/namespaces/default/serviceaccounts", {"metadata": {"name": name}})
+        control_plane.admin.create("/api/v1/namespaces/default/serviceaccounts", {"metadata": {"name": name}})
     spec = {
         "url": control_plane.admin.get("/.well-known/openid-configuration")["issuer"],
         "audience": "failover",

@@ -40,9 +40,7 @@ def test_the_earlier_sign_in_evacuates(tmp_path: Path, kubernetes_tier: None) ->
             restarted = next(site for site in shop.lab.lab.sites if site.region != lost)
 
             assert ask(shop, emergency, api.HELLO, port=restarted.listen)[1]["acting"] is False
-            shop.until(
-                lambda status: any(row["code"] == "user.emergency" for row in status["notices"]), 60
-            )
+            shop.until(lambda status: any(row["code"] == "user.emergency" for row in status["notices"]), 60)
 
             keycloak.kill()
             faults.region(shop.lab, lost, True, {})

@@ -74,7 +74,13 @@ def test_validate_warns_of_what_would_lock_people_out_or_let_strangers_in(tmp_pa
         placement=[{"domain": "fleet"}],
     )
     zone = {
-        **application("main", provider="rfc2136", apex="example.test", primary={"address": "192.0.2.53"}, tsigKeyFile="k"),
+        **application(
+            "main",
+            provider="rfc2136",
+            apex="example.test",
+            primary={"address": "192.0.2.53"},
+            tsigKeyFile="k",
+        ),
         "kind": "DNSZone",
     }
     for documents, reason in (
