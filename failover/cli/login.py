@@ -126,6 +126,8 @@ def logout() -> None:
     data["contexts"][data["contexts"].index(chosen)].pop("token")
     _write(file, data)
     render.line(f"The session is removed from {file}. A copy of it would work until it expires.")
+    if static := [str(entry.get("name")) for entry in data["contexts"] if has_static_token(entry)]:
+        render.line(f"To use a static token, pass --context with one of: {', '.join(static)}")
 
 
 def whoami(place: Place, output: render.Format) -> None:

@@ -66,6 +66,8 @@ def run_dashboard(
     host, port = listen_address(listen)
     if (certificate is None) != (key is None):
         raise Stop(exit_codes.USAGE, "--tls-cert and --tls-key must be used together")
+    if session_key is not None and not session_key.is_file():
+        raise Stop(exit_codes.USAGE, f"--session-key {session_key} is not a file")
     admission = Login(
         state, read_password(password_file) if password_file else "", session_key_file(session_key, key)
     )

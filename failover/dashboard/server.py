@@ -54,7 +54,7 @@ def dashboard_app(state: Path, admission: Login | None = None) -> web.Applicatio
             await asyncio.sleep(WRONG_PASSWORD_S if given else 0)
             challenge = {"WWW-Authenticate": 'Basic realm="failover", charset="UTF-8"'}
             raise web.HTTPUnauthorized(
-                text=f"{OPEN_AGAIN} Or give the password, or your token as the password. Any user name will do.\n",
+                text=f"{OPEN_AGAIN} Or give the password, or your token as the password. Any user name will do. An emergency user needs the link.\n",
                 headers=challenge,
             )
         # With several grants, no single role says which of the offered commands the visitor may run.
@@ -105,7 +105,8 @@ async def _open(request: web.Request, admission: Login | None) -> web.Response:
             cookie = await asyncio.to_thread(admission.redeem, request.query.get("ticket", ""))
         except (BadToken, LocalFault) as error:
             await asyncio.sleep(WRONG_PASSWORD_S)
-            raise web.HTTPForbidden(text=f"The page stays closed: {error}. {OPEN_AGAIN}\n") from None
+            advice = OPEN_AGAIN if isinstance(error, BadToken) else "Tell its administrator."
+            raise web.HTTPForbidden(text=f"The page stays closed: {error}. {advice}\n") from None
         response.set_cookie(COOKIE, cookie, httponly=True, samesite="Lax", secure=request.secure)
     return response
 

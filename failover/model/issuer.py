@@ -16,6 +16,7 @@ from failover.model.text import join_abbreviated, one_line
 from failover.model.user import Role, User
 from failover.model.values import value_type
 
+NAMING_CLAIMS = ("email", "preferred_username")
 NAME_MAX = 200
 Claim = tuple[str, str]
 """A claim's name and one of its values."""
@@ -62,6 +63,8 @@ class Identity:
     claims: tuple[Claim, ...]
     signed_in_at: datetime
     expires: datetime
+    aliases: tuple[str, ...] = ()
+    """Their user name and e-mail address, verified or not. These can only deny access."""
 
     @property
     def actor(self) -> str:
@@ -88,7 +91,7 @@ def identity_of(issuer: Issuer, token_claims: Mapping[str, Any], now: datetime) 
         del claims["email"]
     wanted = dict.fromkeys(claim for grant in issuer.grants for claim in grant.claims)
     held = tuple((name, value) for name, value in wanted if value in _values_of(claims, name))
-    names = (claims.get(claim) for claim in ("email", "preferred_username", "sub"))
+    names = (claims.get(claim) for claim in (*NAMING_CLAIMS, "sub"))
     identity = Identity(
         issuer=issuer.name,
         url=issuer.url,
@@ -97,6 +100,9 @@ def identity_of(issuer: Issuer, token_claims: Mapping[str, Any], now: datetime) 
         name=one_line(next(name for name in names if name and isinstance(name, str)), NAME_MAX),
         claims=held,
         signed_in_at=now,
+        aliases=tuple(
+            one_line(token_claims[claim], NAME_MAX) for claim in NAMING_CLAIMS if token_claims.get(claim)
+        ),
         expires=now + timedelta(seconds=issuer.session_s),
     )
     if not _matching_grants(issuer, identity):
@@ -140,7 +146,7 @@ def users_of(identity: Identity, issuers: Iterable[Issuer], now: datetime) -> tu
             f"the session of {identity.actor} has ended, because its Issuer was removed or replaced"
         )
     denied = {entry.removeprefix(f"{issuer.name}/").casefold() for entry in issuer.deny}
-    if denied & {identity.subject.casefold(), identity.name.casefold()}:
+    if denied.intersection(map(str.casefold, (identity.subject, identity.name, *identity.aliases))):
         raise BadToken(f"{identity.actor} is in the `deny` list of Issuer {issuer.name}")
     expires = min(identity.expires, identity.signed_in_at + timedelta(seconds=issuer.session_s))
     if now >= expires:

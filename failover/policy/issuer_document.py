@@ -48,7 +48,8 @@ class IssuerSpec(Document):
         description="How long a sign-in lasts, at most `7d`. A shorter time also applies to earlier ones.",
     )
     deny: list[OneLine | int] = Field(
-        [], description="Subjects (`sub`) or names that have no access, whatever the grants say."
+        [],
+        description="Subjects (`sub`), user names or e-mail addresses that have no access, whatever the grants say.",
     )
     scopes: list[OneLine] = Field(
         ["openid", "profile", "email"], description="The scopes for which `failover login` asks."

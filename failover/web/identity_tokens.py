@@ -57,6 +57,10 @@ def issuers_for(token: UnverifiedToken, issuers: Iterable[Issuer]) -> list[Issue
         raise BadToken(
             f"the identity token's issuer {_quoted(url)} is not the `url` of any Issuer in the policy"
         )
+    if not audience:
+        raise BadToken(
+            "the identity token has no audience: send the provider's ID token, not its access token"
+        )
     audiences = audience if isinstance(audience, list) else [audience]
     if not (addressed := [issuer for issuer in with_url if issuer.audience in audiences]):
         expected = join_abbreviated(dict.fromkeys(repr(issuer.audience) for issuer in with_url))

@@ -61,7 +61,9 @@ class SignOn:
                 raise BadToken(f"this controller cannot check a session: {error}") from None
             return Sender(users=users_of(identity, policy.issuers, now), identity=identity)
         if (user := find_user_by_token(policy.users, token)) is None:
-            raise BadToken("the token is unknown, or was revoked")
+            is_jwt = token.startswith("eyJ") and token.count(".") == 2
+            hint = ". An identity provider's token belongs in $FAILOVER_ID_TOKEN" * is_jwt
+            raise BadToken(f"the token is unknown, or was revoked{hint}")
         if user.has_expired(now):
             raise BadToken(f"the token of {user.name} expired at {user.expires:%Y-%m-%d %H:%M} UTC")
         if user.break_glass:

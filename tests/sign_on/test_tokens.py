@@ -66,7 +66,7 @@ class Door:
             "issuer 'https://other.example.test' is not the `url` of any",
         ),
         ({"aud": "grafana"}, "for the audience 'grafana', not for 'failover'"),
-        ({"aud": None}, "for the audience None"),
+        ({"aud": None}, "has no audience"),
         ({"exp": 1}, "has expired"),
         ({"exp": None}, 'missing the "exp" claim'),
         ({"sub": None}, 'missing the "sub" claim'),
@@ -177,9 +177,10 @@ async def test_each_request_applies_the_current_policy(provider: Provider, tmp_p
         door.push(issuer)
         with pytest.raises(BadToken, match=reason):
             door.roles(session)
-    door.push(provider.issuer(ON_CALL, deny=["ada"]))
-    with pytest.raises(BadToken, match="`deny` list"):
-        await door.session(provider.token(**ADA))
+    for name, is_verified in (("ada", True), ("ada@example.test", False)):
+        door.push(provider.issuer(ON_CALL, deny=[name]))
+        with pytest.raises(BadToken, match="`deny` list"):
+            await door.session(provider.token(**ADA, email="ada@example.test", email_verified=is_verified))
 
 
 @pytest.mark.parametrize(("at_sign_in", "later"), [("1h", "12h"), ("12h", "1h")])
