@@ -4,10 +4,10 @@ import ipaddress
 import json
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 from urllib.parse import urlsplit
 
-from pydantic import Field
+from pydantic import BeforeValidator, Field, WithJsonSchema
 
 from failover.model.errors import LocalFault
 from failover.model.issuer import Grant, Issuer, claim_text
@@ -21,10 +21,23 @@ DISCOVERY_PATH = "/.well-known/openid-configuration"
 KEYS_BYTES_MAX = 1 << 20
 
 
+def _parse_text(value: Any) -> str:
+    if not isinstance(value, str | int) or not claim_text(value).isprintable():
+        raise ValueError(
+            f"must be one value, not {quote_value(value)}; for alternatives, write an entry for each"
+        )
+    return claim_text(value)
+
+
+ClaimValue = Annotated[
+    str, BeforeValidator(_parse_text), WithJsonSchema({"type": ["string", "integer", "boolean"]})
+]
+
+
 class GrantDocument(Document):
     """Each entry under an Issuer's `grants` gives a role to the people or pipelines with certain claims."""
 
-    claims: dict[OneLine, OneLine | int | bool] = Field(
+    claims: dict[OneLine, ClaimValue] = Field(
         description="The token must have all these claims, such as `{groups: /on-call}`. A value must be equal, or "
         "be a member of the token's list. `email` counts only if the provider has verified it."
     )
@@ -47,7 +60,7 @@ class IssuerSpec(Document):
         12 * 3600.0,
         description="How long a sign-in lasts, at most `7d`. A shorter time also applies to earlier ones.",
     )
-    deny: list[OneLine | int] = Field(
+    deny: list[ClaimValue] = Field(
         [],
         description="Subjects (`sub`), user names or e-mail addresses that have no access, whatever the grants say.",
     )
@@ -66,7 +79,7 @@ class IssuerSpec(Document):
 def compile_issuer(name: str, spec: IssuerSpec, path_of: Callable[[str], str]) -> Issuer:
     grants = (
         Grant(
-            claims=tuple((claim, claim_text(value)) for claim, value in sorted(grant.claims.items())),
+            claims=tuple(sorted(grant.claims.items())),
             role=Role(grant.role),
             applications=tuple(sorted(set(grant.applications))),
         )
@@ -78,7 +91,7 @@ def compile_issuer(name: str, spec: IssuerSpec, path_of: Callable[[str], str]) -
         audience=spec.audience,
         session_s=spec.session,
         grants=tuple(grants),
-        deny=tuple(map(claim_text, spec.deny)),
+        deny=tuple(spec.deny),
         scopes=tuple(dict.fromkeys(("openid", *spec.scopes))),
         ca_file=path_of(spec.ca_file),
         keys_file=path_of(spec.keys_file),

@@ -23,7 +23,7 @@ ALGORITHM = "EdDSA"
 SESSION, TICKET = "failover-session", "failover-live-page"
 """The audiences, which keep a ticket from serving as a session."""
 RELOAD_S = 1.0
-MAKE_KEY = "`failover install` creates it. By hand, run `openssl genpkey -algorithm ed25519`, and give every controller that key"
+MAKE_KEY = "`failover install` creates it. By hand, run `openssl genpkey -algorithm ed25519 -out session.key`, and give every controller that key"
 
 
 class Ticket(msgspec.Struct):

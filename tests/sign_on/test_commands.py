@@ -1,12 +1,14 @@
 """`login`, `whoami`, pipelines and the live page, at a running controller and its standby."""
 
 import json
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
 
+from failover.authority import new_session_key
 from failover.cli import exit_codes as exits
 from failover.lab.truth import answers
 from failover.model import api
@@ -156,7 +158,8 @@ def test_a_link_opens_the_live_page_once_and_a_denial_closes_everything(
     person = signed_in(shop, provider, tmp_path / "leaver", "leaver", "/all")
     emergency = Laptop(shop.lab.folder / "emergency.config", tmp_path / "emergency")
     assert "pass --url" in person.run("dashboard --open", exits.USAGE)
-    with serving(shop.lab.state, "--login", "--session-key", str(shop.lab.folder / "session.key")) as port:
+    key = Path(shutil.copy(shop.lab.folder / "session.key", tmp_path))
+    with serving(shop.lab.state, "--login", "--session-key", str(key)) as port:
 
         def cookie_of(laptop: Laptop) -> str:
             link = urlsplit(laptop.run(f"dashboard --open --url http://127.0.0.1:{port}").split()[-1])
@@ -176,6 +179,9 @@ def test_a_link_opens_the_live_page_once_and_a_denial_closes_everything(
         assert ask_page(port, Authorization=f"Bearer {token_in(emergency.file)}")[0] == 401
         assert ask_page(port, f"/open?ticket={person.token}")[0] == 403
         write(shop.lab.policies / "company.yaml", provider.issuer(*GRANTS, deny=["leaver"]))
+        shop.until(lambda _: ask_page(port, Cookie=cookie)[0] == 401, 30)
+        cookie = cookie_of(emergency)
+        key.write_bytes(new_session_key())
         shop.until(lambda _: ask_page(port, Cookie=cookie)[0] == 401, 30)
     shop.until(lambda _: ask(shop, person.token, api.HELLO, port=shop.lab.lab.standby_port)[0] != 200, 30)
     assert "`deny` list" in person.run("status", exits.REFUSED)
@@ -209,6 +215,11 @@ def test_a_service_account_pushes_its_teams_policy_and_nothing_else(
         platform.run("policy push --yes")
         write(platform.folder / "policies/cluster.yaml", issuer)
         assert "--restore-tokens" in platform.run("policy push --yes", exits.REFUSED)
+        write(
+            platform.folder / "policies/cluster.yaml",
+            {**issuer, "spec": spec | {"audience": "typo", "deny": ["gone"]}},
+        )
+        assert "ends every session of Issuer cluster" in platform.run("policy push --dry-run")
         for name in ("alpha", "beta"):
             company.write_release(name, 1)
 

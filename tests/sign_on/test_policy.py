@@ -51,6 +51,11 @@ def warnings_of(folder: Path, *documents: Data) -> list[str]:
         ),
         (issuer(ON_CALL, url="http://id.example.test"), "must begin with https://"),
         (issuer(ON_CALL, url="id.example.test"), "not a valid URL"),
+        (issuer(grant("viewer", groups=["/a", "/b"])), "must be one value"),
+        (
+            issuer(ON_CALL, url="https://id.example.test/.well-known/openid-configuration"),
+            "remove /.well-known",
+        ),
         (issuer(ON_CALL, session="8d"), "between 1s and 7d"),
         (issuer(ON_CALL, name="drill"), "reserved"),
         (issuer(ON_CALL, caFile="missing.pem"), "missing.pem"),
@@ -73,19 +78,9 @@ def test_validate_warns_of_what_would_lock_people_out_or_let_strangers_in(tmp_pa
         onShortage="partial",
         placement=[{"domain": "fleet"}],
     )
-    zone = {
-        **application(
-            "main",
-            provider="rfc2136",
-            apex="example.test",
-            primary={"address": "192.0.2.53"},
-            tsigKeyFile="k",
-        ),
-        "kind": "DNSZone",
-    }
     for documents, reason in (
         ((issuer(ON_CALL), viewer), "no User is a responder"),
-        ((issuer(ON_CALL), own, zone, STATIC), "belongs to application keycloak"),
+        ((issuer(ON_CALL), own, STATIC), "belongs to application keycloak"),
         ((issuer(grant("viewer", repository="acme/shop"), url=GITHUB), STATIC), "a stranger can take a name"),
         ((issuer(grant("admin", "shpo", groups="a")), STATIC), "shpo"),
         ((issuer(ON_CALL, keysFile="fleet.yaml"), STATIC), "not a JSON Web Key Set"),

@@ -43,7 +43,8 @@ def _run_flow(provider: Provider, tls: ssl.SSLContext) -> str:
     url = provider["url"]
     status, discovery = request_json(url.rstrip("/") + DISCOVERY_PATH, tls)
     if status != 200:
-        raise ValueError(f"HTTP {status} for its discovery document. {IF_DOWN}")
+        advice = IF_DOWN if status >= 500 else "Check the Issuer's `url`"
+        raise ValueError(f"HTTP {status} for {url.rstrip('/')}{DISCOVERY_PATH}. {advice}")
     start_url, token_url = (
         endpoint_in(discovery, name, url) for name in ("device_authorization_endpoint", "token_endpoint")
     )

@@ -273,7 +273,13 @@ class PolicyCommands:
             f"this undoes the team's push of application {name}: {last}"
             for name, last in (await self._pushes_to_undo(request)).items()
         ]
-        return [*undone, *map(str, result.warnings), *shadowed_fields(result), *(*lacking, *warnings)[:10]]
+        return [
+            *undone,
+            *_ended_sessions(before, after),
+            *map(str, result.warnings),
+            *shadowed_fields(result),
+            *(*lacking, *warnings)[:10],
+        ]
 
     def _consequences(self, after: Policy) -> list[api.Data]:
         """Return the push's consequences. Raises Refused if it renames a cluster in a move that awaits failback."""
@@ -334,6 +340,17 @@ class PolicyCommands:
             await context.append([("", said), *caller.receipt(answer | kept)])
             await context.releases.read_files()
             return answer | told
+
+
+def _ended_sessions(before: Policy, after: Policy) -> list[str]:
+    """A warning for each Issuer that the push removes or points elsewhere."""
+    staying = {(issuer.name, issuer.url, issuer.audience) for issuer in after.issuers}
+    return [
+        f"warning: this ends every session of Issuer {issuer.name}, also yours if you have signed in there. "
+        "`policy rollback` does not undo that: a static admin would have to push the Issuer again"
+        for issuer in before.issuers
+        if (issuer.name, issuer.url, issuer.audience) not in staying
+    ]
 
 
 def _users_by_digest(policy: Policy) -> dict[str, str]:

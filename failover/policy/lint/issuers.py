@@ -11,6 +11,7 @@ from failover.policy.compile import Parsed, documents_of, path_of
 from failover.policy.documents import ApplicationDocument, IssuerDocument, UserDocument
 from failover.policy.fields import WILDCARD
 from failover.policy.issuer_document import (
+    DISCOVERY_PATH,
     SESSION_MAX_S,
     SESSION_MIN_S,
     GrantDocument,
@@ -44,6 +45,8 @@ def check_issuers(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) ->
         if problem := provider_url_problem(spec.url):
             yield problem_at(("spec", "url"), problem)
             continue
+        if spec.url.endswith(DISCOVERY_PATH):
+            yield problem_at(("spec", "url"), f"must be the issuer's own address: remove {DISCOVERY_PATH}")
         yield from _check_own_provider(item, parsed)
         for number, grant in enumerate(spec.grants):
             yield from _check_claims(item, number, grant)
