@@ -270,7 +270,10 @@ class ControllerProcess:
             if certificate is not None:
                 await self._listen(host, port, certificate)
             await self._controller.serve(
-                self._serve_while_leader(), self._become_ready(), self._sign_on.refresh_keys()
+                self._serve_while_leader(),
+                self._become_ready(),
+                self._sign_on.refresh_keys(),
+                self._sign_on.repeat_emergency_notices(),
             )
         finally:
             await self._listeners.close()

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from failover.controller.state.context import Context
+from failover.controller.state.notices import EMERGENCY_EVERY_S
 from failover.controller.watches.cause import Cause
 from failover.model import api_answers
 from failover.model.api import SESSION_PREFIX
@@ -50,6 +51,8 @@ class SignOn:
     def __init__(self, context: Context, state: Path, key_file: Path | None) -> None:
         self._context, self._provider_keys = context, ProviderKeys(state)
         self.key = SessionKey(key_file)
+        self._unannounced: dict[str, float] = {}
+        """The emergency users that a leader may not have heard of, and since when one could have."""
 
     def sender_of(self, token: str) -> Sender:
         """Applies the current policy to a static token or a session. Raises BadToken."""
@@ -68,6 +71,7 @@ class SignOn:
             raise BadToken(f"the token of {user.name} expired at {user.expires:%Y-%m-%d %H:%M} UTC")
         if user.break_glass:
             self._context.note_emergency_use(user.name)
+            self._unannounced[user.name] = self._context.now().mono
             user = replace(user, name=f"{user.name}{EMERGENCY_MARK}")
         return Sender(users=(user,))
 
@@ -132,6 +136,26 @@ class SignOn:
             except Exception as error:  # no answer of a provider may stop the controller
                 self._context.report_defect(error)
             await asyncio.sleep(POLICY_POLL_S)
+
+    async def repeat_emergency_notices(self) -> None:
+        """Runs until cancelled."""
+        while True:
+            self.repeat_until_announced()
+            await asyncio.sleep(POLICY_POLL_S)
+
+    def repeat_until_announced(self) -> None:
+        """Only a leader sends warnings, and an emergency user is most needed when there is none."""
+        if not self._unannounced:
+            return
+        controllers, now = self._context.controllers(), self._context.now().mono
+        if controllers and not any(controller.acting for controller in controllers):
+            self._unannounced = dict.fromkeys(self._unannounced, now)
+        # Within this time, the notice is renewed once, and reaches the leader.
+        self._unannounced = {
+            name: since for name, since in self._unannounced.items() if now - since < 1.5 * EMERGENCY_EVERY_S
+        }
+        for name in self._unannounced:
+            self._context.note_emergency_use(name)
 
     def causes(self) -> Iterator[Cause]:
         """Yields what keeps people from signing in at this controller."""

@@ -243,4 +243,4 @@ def test_a_service_account_pushes_its_teams_policy_and_nothing_else(
         (push,) = ask(shop, session, api.POLICY_GET)[1]["teams"]
         push["text"] += "\n---\n" + json.dumps({**issuer, "metadata": {"name": "own"}})
         status, answer = ask(shop, session, api.APP_PUSH, {"application": "alpha", "push": push, "base": 1})
-        assert (status, "Application" in json.dumps(answer)) == (409, True), answer
+        assert (status, "and no other document" in answer["error"]) == (422, True), answer

@@ -17,6 +17,7 @@ from failover.model.errors import BadToken, LocalFault, Unavailable
 from failover.model.issuer import users_of
 from failover.policy import load
 from failover.web import provider_keys, sessions
+from failover.web.new_user import user_document
 from failover.web.sign_on import SignOn
 from tests.sign_on.provider import AUDIENCE, Data, Provider, grant, running_provider
 from tests.teams.repositories import FLEET, write
@@ -255,3 +256,20 @@ async def test_clusters_with_one_address_differ_by_their_keys(
     with pytest.raises(BadToken, match="no grant of Issuer east"):
         await door.session(tokens[0])
     assert provider.asked == []
+
+
+def test_an_emergency_use_is_repeated_until_a_leader_has_had_time_to_announce_it(tmp_path: Path) -> None:
+    door, noted = Door(tmp_path, user_document("emergency", "a-token", role="responder", breakGlass=True)), []
+    controller, now = SimpleNamespace(acting=False), SimpleNamespace(mono=0.0)
+    vars(door.context).update(
+        controllers=lambda: [controller], now=lambda: now, note_emergency_use=noted.append
+    )
+    assert door.roles("a-token") == [("emergency (emergency)", "responder")]
+    for now.mono, controller.acting, is_noted in (
+        (3600, False, True),
+        (3660, True, True),
+        (3700, True, False),
+    ):
+        noted.clear()
+        door.sign_on.repeat_until_announced()
+        assert noted == ["emergency"] * is_noted

@@ -652,7 +652,7 @@ class Context:
         """Announces that the token of a user with `breakGlass` was used, here or at another controller."""
         if user not in self.notices.subjects(EMERGENCY_USE, self.now(), EMERGENCY_EVERY_S):
             sentence = (
-                f"The emergency user {user} is in use. Find out by whom, and replace its token afterwards."
+                f"The emergency user {user} was used. Find out by whom, and replace its token afterwards."
             )
             self.notice(EMERGENCY_USE, sentence, about=user, user=user)
 
