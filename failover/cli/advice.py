@@ -14,7 +14,7 @@ OPTIONS_OF = {
     command: options
     for options, commands in {
         _FLEET: "status, explain, history, report, dashboard, app, database status, drill, policy, audit, "
-        "step list, store backup, store detach, store attach",
+        "step list, store backup, store detach, store attach, whoami",
         (
             *_FLEET,
             "--policies",
@@ -24,6 +24,7 @@ OPTIONS_OF = {
         (*_FLEET, "--policies", "--kubeconfig"): "init, join, rotate-tokens, install, uninstall",
         ("--state", "--policies"): "run",
         ("--kubeconfig",): "assess",
+        ("--context",): "login, logout",
         ("--context", "--policies"): "probe, rbac, user",
     }.items()
     for command in commands.split(", ")

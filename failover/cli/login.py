@@ -82,8 +82,8 @@ def _chosen_entry() -> tuple[Path, Entry]:
     return find_context(files, os.environ.get(CONTEXT_VARIABLE, ""))
 
 
-def _provider(context: ClientContext, name: str) -> api_answers.Provider:
-    listed: api_answers.Providers = ask_any_controller(context, api.ISSUERS, api.Nothing())
+def _provider(context: ClientContext, name: str) -> api_answers.LoginIssuer:
+    listed: api_answers.LoginIssuers = ask_any_controller(context, api.ISSUERS, api.Nothing())
     providers = {provider["name"]: provider for provider in listed["issuers"]}
     if not providers:
         raise Stop(

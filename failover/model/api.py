@@ -25,10 +25,10 @@ from failover.model.api_answers import (
     Held,
     Hello,
     LivePage,
+    LoginIssuers,
     Planned,
     PolicyInForce,
     PolicyStakes,
-    Providers,
     Pushed,
     Released,
     Results,
@@ -366,7 +366,7 @@ BACKUP_ROUTES = (HELLO, BACKUP, SEGMENT, BACKUP_RESULT)
 """The only routes that the token of scheduled backups opens."""
 ROUTES: dict[str, Route[Any]] = {one.name: one for one in list(globals().values()) if isinstance(one, Route)}
 # fmt: off
-ISSUERS = Route("issuers", "List the identity providers at which people sign in.", Nothing, Providers, method="GET", leader=False)
+ISSUERS = Route("issuers", "List the identity providers at which people sign in.", Nothing, LoginIssuers, method="GET", leader=False)
 SIGN_IN = Route("sign-in", "Exchange an identity provider's token for a session, which serves as the bearer token.", SigningIn, SignedIn, leader=False, bytes_max=64 << 10)
 # fmt: on
 OPEN_ROUTES: tuple[Route[Any], ...] = (ISSUERS, SIGN_IN)

@@ -27,7 +27,7 @@ class SessionIdentity(TypedDict):
     claims: list[tuple[str, str]]
 
 
-class Provider(TypedDict):
+class LoginIssuer(TypedDict):
     """An Issuer for the device flow. `ca`: PEM; "" for the system's CAs."""
 
     name: str
@@ -37,9 +37,9 @@ class Provider(TypedDict):
     ca: str
 
 
-class Providers(TypedDict):
+class LoginIssuers(TypedDict):
     fleet: str
-    issuers: list[Provider]
+    issuers: list[LoginIssuer]
 
 
 class SignedIn(TypedDict):

@@ -1,6 +1,6 @@
 """Identity providers, and the roles that their claims grant.
 
-A provider is asked once, at the sign-in. The resulting `Identity` holds no role: `users_of` applies the current policy
+A provider is asked once, at the sign-in. The resulting `SignedInIdentity` holds no role: `users_of` applies the current policy
 to it for each request.
 """
 
@@ -49,7 +49,7 @@ class Issuer:
 
 
 @value_type
-class Identity:
+class SignedInIdentity:
     """A person or pipeline that has signed in at the Issuer `issuer`, whose address and audience were `url` and `audience`.
 
     `subject` identifies them, and `name` is for people. `claims`: those of their token that a grant named at the time.
@@ -82,7 +82,7 @@ def claim_text(value: Any) -> str:
     return value if isinstance(value, str) else json.dumps(value)
 
 
-def identity_of(issuer: Issuer, token_claims: Mapping[str, Any], now: datetime) -> Identity:
+def identity_of(issuer: Issuer, token_claims: Mapping[str, Any], now: datetime) -> SignedInIdentity:
     """The identity in a verified token. Raises BadToken if no grant matches it."""
     claims = dict(token_claims)
     # Many providers let people enter any address.
@@ -92,7 +92,7 @@ def identity_of(issuer: Issuer, token_claims: Mapping[str, Any], now: datetime) 
     wanted = dict.fromkeys(claim for grant in issuer.grants for claim in grant.claims)
     held = tuple((name, value) for name, value in wanted if value in _values_of(claims, name))
     names = (claims.get(claim) for claim in (*NAMING_CLAIMS, "sub"))
-    identity = Identity(
+    identity = SignedInIdentity(
         issuer=issuer.name,
         url=issuer.url,
         audience=issuer.audience,
@@ -128,11 +128,11 @@ def _describe_claim(claims: Mapping[str, Any], name: str) -> str:
     return f"{name}: {values}" if values else f"no claim `{name}`"
 
 
-def _matching_grants(issuer: Issuer, identity: Identity) -> list[Grant]:
+def _matching_grants(issuer: Issuer, identity: SignedInIdentity) -> list[Grant]:
     return [grant for grant in issuer.grants if grant.claims and set(grant.claims) <= set(identity.claims)]
 
 
-def users_of(identity: Identity, issuers: Iterable[Issuer], now: datetime) -> tuple[User, ...]:
+def users_of(identity: SignedInIdentity, issuers: Iterable[Issuer], now: datetime) -> tuple[User, ...]:
     """One User for each grant that the identity has now, the fleet-wide and higher roles first. Raises BadToken.
 
     They are never merged: a viewer of everything who is also an admin of `checkout` must not become an admin of everything.

@@ -118,10 +118,13 @@ def notice_conditions(status: Status) -> Iterator[Condition]:
     ended = {run["id"] for run in status["runs"] if run["state"] not in UNFINISHED_STATES}
     outdated = {"run.gives-way": ended, "run.widened": ended & _overtaken_runs(status)}
     for notice in status.get("notices", ()):
-        code, subject = notice["code"], notice["subject"]
-        if subject not in outdated.get(code, ()):
+        if notice["subject"] not in outdated.get(notice["code"], ()):
             yield Condition.of(
-                code, subject, sentence=notice["sentence"], since=notice["at"], fallback=UNLISTED_NOTICE
+                notice["code"],
+                notice["subject"],
+                sentence=notice["sentence"],
+                since=notice["at"],
+                fallback=UNLISTED_NOTICE,
             )
 
 

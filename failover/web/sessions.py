@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key, l
 
 from failover.model.api import SESSION_PREFIX, TICKET_S
 from failover.model.errors import BadToken, LocalFault
-from failover.model.issuer import Identity
+from failover.model.issuer import SignedInIdentity
 from failover.secret_files import read_private_file
 
 ALGORITHM = "EdDSA"
@@ -31,7 +31,7 @@ class Ticket(msgspec.Struct):
 
     jti: str
     iat: float
-    identity: Identity | None = None
+    identity: SignedInIdentity | None = None
     token_sha256: str = ""
 
 
@@ -42,20 +42,20 @@ class SessionKey:
         self._file, self._read_at = file, float("-inf")
         self._key: Ed25519PrivateKey | Ed25519PublicKey | None = None
 
-    def session_for(self, identity: Identity, fleet: str) -> str:
+    def session_for(self, identity: SignedInIdentity, fleet: str) -> str:
         return SESSION_PREFIX + self._sign({"aud": SESSION, "iss": fleet, "identity": identity})
 
-    def identity_in(self, session: str, fleet: str | None = None) -> Identity:
+    def identity_in(self, session: str, fleet: str | None = None) -> SignedInIdentity:
         """Raises BadToken. `users_of` checks the expiry, which depends on the policy."""
         try:
             claims = self._verify(session.strip().removeprefix(SESSION_PREFIX), SESSION, fleet)
-            return msgspec.convert(claims.get("identity"), Identity)
+            return msgspec.convert(claims.get("identity"), SignedInIdentity)
         except (jwt.PyJWTError, ValueError, RecursionError):
             raise BadToken(
                 "the session was not signed with this controller's key, which may have been replaced: run `failover login`"
             ) from None
 
-    def ticket_for(self, identity: Identity | None, token_sha256: str) -> str:
+    def ticket_for(self, identity: SignedInIdentity | None, token_sha256: str) -> str:
         ticket = Ticket(secrets.token_urlsafe(16), time.time(), identity, token_sha256)
         return self._sign(
             {**msgspec.structs.asdict(ticket), "aud": TICKET, "exp": int(ticket.iat) + TICKET_S}

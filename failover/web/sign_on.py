@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 from failover.controller.state.context import Context
@@ -13,10 +14,11 @@ from failover.controller.watches.cause import Cause
 from failover.model import api_answers
 from failover.model.api import SESSION_PREFIX
 from failover.model.errors import BadToken, LocalFault, Unavailable, UsageError
-from failover.model.issuer import Identity, Issuer, identity_of, is_github, users_of
+from failover.model.issuer import Issuer, SignedInIdentity, identity_of, is_github, users_of
 from failover.model.text import one_line
 from failover.model.user import EMERGENCY_MARK, User
 from failover.policy.certificates import read_certificates
+from failover.supervision import start_task
 from failover.web.identity_tokens import (
     UnknownKey,
     UnverifiedToken,
@@ -34,11 +36,11 @@ SESSION_CHARS_MAX = 7000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Sender:
+class Requester:
     """`users`: the sender's User, or one for each grant of the session's `identity`. They have the same name."""
 
     users: tuple[User, ...]
-    identity: Identity | None = None
+    identity: SignedInIdentity | None = None
 
     @property
     def name(self) -> str:
@@ -54,7 +56,7 @@ class SignOn:
         self._unannounced: dict[str, float] = {}
         """The emergency users that a leader may not have heard of, and since when one could have."""
 
-    def sender_of(self, token: str) -> Sender:
+    def sender_of(self, token: str) -> Requester:
         """Applies the current policy to a static token or a session. Raises BadToken."""
         policy, now = self._context.policy, datetime.now(UTC)
         if token.startswith(SESSION_PREFIX):
@@ -62,7 +64,7 @@ class SignOn:
                 identity = self.key.identity_in(token, policy.fleet.name)
             except LocalFault as error:
                 raise BadToken(f"this controller cannot check a session: {error}") from None
-            return Sender(users=users_of(identity, policy.issuers, now), identity=identity)
+            return Requester(users=users_of(identity, policy.issuers, now), identity=identity)
         if (user := find_user_by_token(policy.users, token)) is None:
             is_jwt = token.startswith("eyJ") and token.count(".") == 2
             hint = ". An identity provider's token belongs in $FAILOVER_ID_TOKEN" * is_jwt
@@ -73,11 +75,11 @@ class SignOn:
             self._context.note_emergency_use(user.name)
             self._unannounced[user.name] = self._context.now().mono
             user = replace(user, name=f"{user.name}{EMERGENCY_MARK}")
-        return Sender(users=(user,))
+        return Requester(users=(user,))
 
-    def providers(self) -> api_answers.Providers:
+    def providers(self) -> api_answers.LoginIssuers:
         """The Issuers at which a person can sign in. Blocks on their CA files."""
-        rows: list[api_answers.Provider] = []
+        rows: list[api_answers.LoginIssuer] = []
         for issuer in self._context.policy.issuers:
             if not (issuer.keys_file or is_github(issuer.url)):
                 certificates = ""
@@ -118,7 +120,7 @@ class SignOn:
         )
         return {"fleet": policy.fleet.name, "session": session, "expires": identity.expires.timestamp()}
 
-    async def _identify(self, token: UnverifiedToken, issuer: Issuer) -> Identity:
+    async def _identify(self, token: UnverifiedToken, issuer: Issuer) -> SignedInIdentity:
         try:
             try:
                 claims = verified_claims(token, issuer, await self._provider_keys.of(issuer))
@@ -131,10 +133,9 @@ class SignOn:
     async def refresh_keys(self) -> None:
         """Runs until cancelled."""
         while True:
-            try:
-                await self._provider_keys.refresh(self._context.policy.issuers)
-            except Exception as error:  # no answer of a provider may stop the controller
-                self._context.report_defect(error)
+            # In a task of its own, no answer of a provider can stop the controller.
+            refresh = partial(self._provider_keys.refresh, self._context.policy.issuers)
+            await start_task(refresh, self._context.report_defect)
             await asyncio.sleep(POLICY_POLL_S)
 
     async def repeat_emergency_notices(self) -> None:

@@ -35,7 +35,7 @@ from failover.model.text import one_line
 from failover.model.user import BACKUP_JOB, Role
 from failover.store.errors import NoStore
 from failover.web.bounded_listener import mark_authenticated
-from failover.web.sign_on import Sender, SignOn
+from failover.web.sign_on import Requester, SignOn
 from failover.web.store_reads import StoreReads
 from failover.web.tokens import bearer_in
 
@@ -123,7 +123,7 @@ class UserApi:
         token = bearer_in(request.headers.get("Authorization", ""))
         try:
             is_backup_job = self._controller.backups.accepts(token)
-            sender = Sender(users=(BACKUP_JOB,)) if is_backup_job else self._sign_on.sender_of(token)
+            sender = Requester(users=(BACKUP_JOB,)) if is_backup_job else self._sign_on.sender_of(token)
         except BadToken as error:
             return await self._refuse_token(route, request, error)
         mark_authenticated(request, f"user/{sender.name}", CONNECTIONS_PER_USER)
@@ -156,7 +156,7 @@ class UserApi:
         except BadToken as error:
             return await self._refuse_token(api.SIGN_IN, request, error)
 
-    async def _answer(self, route: api.Route[Any], sender: Sender, request: web.Request) -> Any:
+    async def _answer(self, route: api.Route[Any], sender: Requester, request: web.Request) -> Any:
         user = sender.users[0]
         if (version := request.headers.get(api.VERSION_HEADER, str(api.API_VERSION))) != str(api.API_VERSION):
             raise UsageError(
@@ -196,7 +196,7 @@ class UserApi:
         finally:
             self._under_way[user.name] -= 1
 
-    async def _read(self, route: api.Route[Any], sender: Sender, request: api.Request) -> Any:
+    async def _read(self, route: api.Route[Any], sender: Requester, request: api.Request) -> Any:
         controller, head, user = self._controller, self._controller.journal_head, sender.users[0]
         if route is api.LIVE_PAGE:
             return self._live_page(sender)
@@ -225,13 +225,13 @@ class UserApi:
             return await (self._reads.status if route is api.STATUS else self._reads.standing)(head)
         return await self._hello(sender)
 
-    def _live_page(self, sender: Sender) -> api_answers.LivePage:
+    def _live_page(self, sender: Requester) -> api_answers.LivePage:
         """The ticket names a static user by the newest digest, so that the page closes when that token is revoked."""
         context = self._controller.context
         ticket = self._sign_on.key.ticket_for(sender.identity, "".join(sender.users[0].token_sha256[-1:]))
         return {"url": context.policy.fleet.dashboard_url or context.dashboard_url, "ticket": ticket}
 
-    async def _hello(self, sender: Sender) -> api_answers.Hello:
+    async def _hello(self, sender: Requester) -> api_answers.Hello:
         controller, identity = self._controller, sender.identity
         name, acting = controller.ports.identity.holder, controller.acting
         user = max(sender.users, key=lambda user: list(Role).index(user.role))

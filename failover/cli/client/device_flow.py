@@ -12,7 +12,7 @@ from failover.cli import exit_codes
 from failover.cli.client.sign_in import NO_ANSWER, describe_error, request_json
 from failover.cli.exit_codes import Stop
 from failover.cli.render import print_message
-from failover.model.api_answers import Provider
+from failover.model.api_answers import LoginIssuer
 from failover.model.text import one_line
 from failover.policy.issuer_document import DISCOVERY_PATH, endpoint_in, provider_url_problem
 
@@ -24,7 +24,7 @@ FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 IF_DOWN = "An earlier session still works. Without one, use a static user: see docs/guides/sign-on.md"
 
 
-def ask_person(provider: Provider) -> str:
+def ask_person(provider: LoginIssuer) -> str:
     """Prints the link and the code, and returns the ID token once the person has confirmed. Raises Stop."""
     name = one_line(provider["name"])
     try:
@@ -39,7 +39,7 @@ def ask_person(provider: Provider) -> str:
         raise Stop(exit_codes.ERROR, f"{where} does not answer: {describe_error(error)}. {IF_DOWN}") from None
 
 
-def _run_flow(provider: Provider, tls: ssl.SSLContext) -> str:
+def _run_flow(provider: LoginIssuer, tls: ssl.SSLContext) -> str:
     url = provider["url"]
     status, discovery = request_json(url.rstrip("/") + DISCOVERY_PATH, tls)
     if status != 200:
