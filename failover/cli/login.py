@@ -55,8 +55,8 @@ def login(controllers: Sequence[str], ca_file: Path | None, issuer: str, id_toke
     accepting = remote.answering()
     if silent := [url for url in context.controllers if url not in accepting]:
         render.print_message(
-            f"warning: {', '.join(silent)} did not answer, or did not accept the session. All controllers need the same "
-            "session key"
+            f"warning: {', '.join(silent)} did not answer, or did not accept the session. All "
+            "controllers need the same session key"
         )
 
 
@@ -134,7 +134,8 @@ def whoami(place: Place, output: render.Format) -> None:
     if place.remote is None:
         if not render.data({"user": actor(), "grants": [{"role": "admin", "applications": []}]}, output):
             render.line(
-                f"You are {actor()}. Commands on the state directory {place.state} need no token, and no role limits them."
+                f"You are {actor()}. Commands on the state directory {place.state} need no "
+                "token, and no role limits them."
             )
         return
     hello = remote_of(place.remote).hello

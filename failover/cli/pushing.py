@@ -155,7 +155,8 @@ def rollback(
     revision = revision or held.revision - 1
     bundle = rolled_back(fetch_policy(place, revision).bundle, held.bundle)
     render.print_message(
-        f"rolling back to revision {revision}; users, Issuers and token digests stay as they are, and nothing is deployed"
+        f"rolling back to revision {revision}; users, Issuers and token digests stay as they "
+        "are, and nothing is deployed"
     )
     reason = f"back to revision {revision}{f': {reason}' if reason else ''}"
     _replace_policy(

@@ -54,7 +54,10 @@ def dashboard_app(state: Path, admission: Login | None = None) -> web.Applicatio
             await asyncio.sleep(WRONG_PASSWORD_S if given else 0)
             challenge = {"WWW-Authenticate": 'Basic realm="failover", charset="UTF-8"'}
             raise web.HTTPUnauthorized(
-                text=f"{OPEN_AGAIN} Or give the password, or your token as the password. Any user name will do. An emergency user needs the link.\n",
+                text=(
+                    f"{OPEN_AGAIN} Or give the password, or your token as the password. Any user "
+                    "name will do. An emergency user needs the link.\n"
+                ),
                 headers=challenge,
             )
         # With several grants, no single role says which of the offered commands the visitor may run.

@@ -1,7 +1,7 @@
 """Identity providers, and the roles that their claims grant.
 
-A provider is asked once, at the sign-in. The resulting `SignedInIdentity` holds no role: `users_of` applies the current policy
-to it for each request.
+A provider is asked once, at the sign-in. The resulting `SignedInIdentity` holds no role: `users_of` applies the
+current policy to it for each request.
 """
 
 import json
@@ -50,7 +50,8 @@ class Issuer:
 
 @value_type
 class SignedInIdentity:
-    """A person or pipeline that has signed in at the Issuer `issuer`, whose address and audience were `url` and `audience`.
+    """A person or pipeline that has signed in at the Issuer `issuer`, whose address and audience were `url` and
+    `audience`.
 
     `subject` identifies them, and `name` is for people. `claims`: those of their token that a grant named at the time.
     """
@@ -135,7 +136,8 @@ def _matching_grants(issuer: Issuer, identity: SignedInIdentity) -> list[Grant]:
 def users_of(identity: SignedInIdentity, issuers: Iterable[Issuer], now: datetime) -> tuple[User, ...]:
     """One User for each grant that the identity has now, the fleet-wide and higher roles first. Raises BadToken.
 
-    They are never merged: a viewer of everything who is also an admin of `checkout` must not become an admin of everything.
+    They are never merged: a viewer of everything who is also an admin of `checkout` must not become an admin of
+    everything.
     """
     known_as = (identity.issuer, identity.url, identity.audience)
     issuer = next(

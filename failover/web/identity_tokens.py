@@ -44,8 +44,8 @@ def parse_token(text: str) -> UnverifiedToken:
         raise BadToken("the identity token is not a JWT: send the provider's ID token") from None
     if (algorithm := header.get("alg")) not in ALGORITHMS:
         raise BadToken(
-            f"the identity token's algorithm {_quoted(algorithm)} is refused: the provider must sign with a private key, "
-            "as with RS256 or ES256"
+            f"the identity token's algorithm {_quoted(algorithm)} is refused: the provider must "
+            "sign with a private key, as with RS256 or ES256"
         )
     return UnverifiedToken(text=text, algorithm=algorithm, key_id=header.get("kid"), claims=claims)
 

@@ -23,7 +23,10 @@ ALGORITHM = "EdDSA"
 SESSION, TICKET = "failover-session", "failover-live-page"
 """The audiences, which keep a ticket from serving as a session."""
 RELOAD_S = 1.0
-MAKE_KEY = "`failover install` creates it. By hand, run `openssl genpkey -algorithm ed25519 -out session.key`, and give every controller that key"
+MAKE_KEY = (
+    "`failover install` creates it. By hand, run `openssl genpkey -algorithm ed25519 -out "
+    "session.key`, and give every controller that key"
+)
 
 
 class Ticket(msgspec.Struct):
@@ -52,7 +55,8 @@ class SessionKey:
             return msgspec.convert(claims.get("identity"), SignedInIdentity)
         except (jwt.PyJWTError, ValueError, RecursionError):
             raise BadToken(
-                "the session was not signed with this controller's key, which may have been replaced: run `failover login`"
+                "the session was not signed with this controller's key, which may have been "
+                "replaced: run `failover login`"
             ) from None
 
     def ticket_for(self, identity: SignedInIdentity | None, token_sha256: str) -> str:

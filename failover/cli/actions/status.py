@@ -89,7 +89,9 @@ def _render_status(place: Place, found: Status, output: render.Format, name: str
 
 
 def authenticated_user(place: Place) -> User | None:
-    """Return the authenticated user, or None where no single role applies: on a controller's machine, or with several grants."""
+    """Return the authenticated user, or None where no single role applies: on a controller's machine, or with several
+    grants.
+    """
     if place.remote is None:
         return None
     from failover.cli.client.remote import remote_of

@@ -26,8 +26,8 @@ class ClientContext:
 
     `fleet`: the fleet name that they must report; "" for any. `ca`: PEM; "" for the system's CAs. `lab`: the lab's directory,
     if any. `ca_source`: where the user sets the CA, for messages. `server_name`: the name that the certificate must have, if not
-    the host of the address. Without a `token`, the client signs in with `id_token`, the one in `id_token_file`, or one from
-    GitHub Actions for `github_audience`.
+    the host of the address. Without a `token`, the client signs in with `id_token`, the one in `id_token_file`, or one
+    from GitHub Actions for `github_audience`.
     """
 
     name: str

@@ -140,7 +140,9 @@ def own_id_token(context: ClientContext) -> str:
 
 
 def read_id_token(file: Path) -> str:
-    """`-` is the standard input. The file's mode is not checked, because the kubelet chooses it. Raises Stop, LocalFault."""
+    """`-` is the standard input. The file's mode is not checked, because the kubelet chooses it. Raises Stop,
+    LocalFault.
+    """
     try:
         with sys.stdin.buffer if str(file) == "-" else file.open("rb") as stream:
             token = decode_file(stream.read(api.SIGN_IN.bytes_max), file).strip()

@@ -1,4 +1,6 @@
-"""The commands for remote users: `login`, `logout`, `whoami`, `user add`, and `policy diff`, `suggest`, `push`, `get`, `history`, `rollback`."""
+"""The commands for remote users: `login`, `logout`, `whoami`, `user add`, and `policy diff`, `suggest`, `push`, `get`,
+`history`, `rollback`.
+"""
 
 from dataclasses import replace
 from pathlib import Path

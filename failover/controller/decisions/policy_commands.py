@@ -196,7 +196,9 @@ class PolicyCommands:
         return bundle, result
 
     def _check_sign_on(self, after: Policy, request: api.Pushing) -> None:
-        """Raises UsageError while a controller could not read the policy, and Refused if it lets a denied person in again."""
+        """Raises UsageError while a controller could not read the policy, and Refused if it lets a denied person in
+        again.
+        """
         older = [peer.name for peer in self._context.controllers() if not peer.reads_issuers]
         if older and (after.issuers or any(user.break_glass for user in after.users)):
             raise UsageError(
@@ -207,8 +209,9 @@ class PolicyCommands:
             if admitted := sorted(denied.get(issuer.name, set()).difference(issuer.deny)):
                 raise _refused(
                     "revoked-token",
-                    f"this push would remove {join_abbreviated(admitted)} from the `deny` list of Issuer {issuer.name}: "
-                    "your folder may be out of date. To let them in again, add --restore-tokens",
+                    f"this push would remove {join_abbreviated(admitted)} from the `deny` list "
+                    f"of Issuer {issuer.name}: your folder may be out of date. To let them in again, add "
+                    "--restore-tokens",
                 )
 
     async def _with_teams(

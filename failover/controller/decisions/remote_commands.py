@@ -36,7 +36,8 @@ class RemoteCommands:
     ) -> api.Data:
         """Authorize and execute a remote command. Raises NotLeader, NotPermitted, and the command's errors.
 
-        `users`: the sender's grants that allow the route. `fields`: the request as received, whose digest identifies a retry.
+        `users`: the sender's grants that allow the route. `fields`: the request as received, whose digest identifies a
+        retry.
         """
         request, user = read_request(route, fields), users[0]
         try:

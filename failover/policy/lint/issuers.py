@@ -78,11 +78,17 @@ def _check_files(item: Parsed) -> Iterator[Problem]:
 def _check_claims(item: Parsed, number: int, grant: GrantDocument) -> Iterator[Problem]:
     place = ("spec", "grants", number, "claims")
     if not grant.claims:
-        sentence = "needs a claim, such as `groups: /on-call`: without one, everybody at the provider would get the role"
+        sentence = (
+            "needs a claim, such as `groups: /on-call`: without one, everybody at the provider "
+            "would get the role"
+        )
         yield item.marked.problem(place, sentence)
     elif is_github(item.document.spec.url) and GITHUB_IDS.isdisjoint(grant.claims):
         if GITHUB_NAMES.isdisjoint(grant.claims) and not str(grant.claims.get("sub")).startswith("repo:"):
-            sentence = "needs `repository_id` or `repository_owner_id`: otherwise anybody's workflow on GitHub gets the role"
+            sentence = (
+                "needs `repository_id` or `repository_owner_id`: otherwise anybody's workflow on "
+                "GitHub gets the role"
+            )
             yield item.marked.problem(place, sentence)
         else:
             sentence = "add `repository_id` or `repository_owner_id`: a stranger can take a name that has become free"
