@@ -43,6 +43,7 @@ RUN_ELSEWHERE = {
     ),
     "tests/gitops types it, beside Argo CD and Flux.": ("failover init east west --hold-replicas",),
     "tests/install types it on real nodes, with Traefik as the ingress controller.": (
+        "failover install --new-session-key",
         "failover install --renew",
         "failover install east west central --image registry.example/failover:0.4.0",
         "failover init east west --fleet prod --example web",
@@ -85,6 +86,7 @@ RUN_ELSEWHERE = {
             "--ca-file ca.pem"
         ),
         "failover login",
+        "failover login --id-token-file -",
         "failover whoami",
         "failover dashboard --open",
         "failover logout",
