@@ -46,7 +46,7 @@ def test_an_upgrade_creates_the_key_and_it_can_be_replaced(tmp_path: Path) -> No
         laptop.write("id", east.kubectl("create token pipeline --audience failover --duration 1h"))
         shown = laptop.type("failover login --id-token-file id")
         assert ("viewer of the whole fleet" in shown, "warning" in shown) == (True, False), shown
-        link = laptop.type("failover dashboard --open").split()[-1]
+        link = laptop.attempt("failover dashboard --open").stdout.strip()
         assert "shop" in laptop.type(f"{sys.executable} - {link}", given=OPEN_PAGE)
 
         assert "new session key" in " ".join(laptop.type("failover install --new-session-key --yes").split())
