@@ -58,8 +58,9 @@ def run_dashboard(
     session_key: Path | None = None,
 ) -> None:
     """Serve the dashboard until SIGTERM or Ctrl-C."""
-    from failover.dashboard.access import Login, is_loopback, read_password
+    from failover.dashboard.access import Login, read_password
     from failover.dashboard.server import dashboard_app
+    from failover.model.proxies import is_loopback
     from failover.web.bounded_listener import BoundedListener
     from failover.web.served_certificate import ServedCertificate
 

@@ -1,7 +1,6 @@
 """Decides who may read the live page."""
 
 import hmac
-import ipaddress
 import threading
 import time
 from base64 import b64decode
@@ -16,6 +15,7 @@ from failover.controller.storage.persistence import ISSUERS_KEY, USERS_KEY
 from failover.model.api import SESSION_PREFIX, TICKET_S
 from failover.model.errors import BadToken, LocalFault
 from failover.model.issuer import Issuer, users_of
+from failover.model.proxies import is_loopback
 from failover.model.user import User
 from failover.policy.text import NotText, decode_text
 from failover.secret_files import read_private_file
@@ -28,13 +28,6 @@ USERS_EVERY_S = 1.0
 COOKIES_MAX = 5000
 STATIC_VISIT_S = 12 * 3600.0
 """How long a static user's link keeps the page open. A session's does so until the session ends."""
-
-
-def is_loopback(host: str) -> bool:
-    try:
-        return host.lower() == "localhost" or ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
 
 
 def is_loopback_header(header: str) -> bool:

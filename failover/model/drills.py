@@ -112,7 +112,7 @@ class Lag:
 
     @property
     def subject(self) -> str:
-        """What was measured. A database's name has no slash."""
+        """The measurement's name in a sentence. Only a workload's name has a slash."""
         kind = "age of the backup of" if "/" in self.database else "replication lag of database"
         return f"the {kind} {self.database}"
 

@@ -33,6 +33,13 @@ def proxy_from_environment(server: str, environment: Mapping[str, str]) -> str:
     return url if "://" in url else f"http://{url}"
 
 
+def is_loopback(host: str) -> bool:
+    try:
+        return host.lower() == "localhost" or ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
 def _is_excluded(host: str, port: int, excluded: str) -> bool:
     address = _address(host)
     if host == "localhost" or (address and address.is_loopback):

@@ -140,13 +140,13 @@ def rolled_back(earlier: Bundle, current: Bundle) -> Bundle:
     tokens = {key: holder.get(key[0]) for found in present.values() for key, holder in _token_holders(found)}
     files = {}
     for name, text in earlier.files.items():
-        documents = [one for one in _documents(text) if one["kind"] not in ACCESS_KINDS]
+        documents = [document for document in _documents(text) if document["kind"] not in ACCESS_KINDS]
         for key, holder in _token_holders(documents):
             if tokens.get(key):
                 holder[key[0]] = tokens[key]
             elif holder.pop(key[0], None) and key[0] == "tokenSHA256":
                 holder[key[0]] = UNUSABLE_DIGEST
-        users = [one for one in present.get(name, ()) if one["kind"] in ACCESS_KINDS]
+        users = [document for document in present.get(name, ()) if document["kind"] in ACCESS_KINDS]
         if documents:
             whole = [*documents, *users]
             files[name] = (
@@ -157,7 +157,7 @@ def rolled_back(earlier: Bundle, current: Bundle) -> Bundle:
                 else _dump(whole)
             )
     for name, found in present.items():
-        users = [one for one in found if one["kind"] in ACCESS_KINDS]
+        users = [document for document in found if document["kind"] in ACCESS_KINDS]
         if users and name not in files:
             place = (
                 name

@@ -1,6 +1,5 @@
 """The `spec` of an Issuer document, and the checks of the addresses and keys that it leads to."""
 
-import ipaddress
 import json
 from collections.abc import Callable
 from pathlib import Path
@@ -11,6 +10,7 @@ from pydantic import BeforeValidator, Field, WithJsonSchema
 
 from failover.model.errors import LocalFault
 from failover.model.issuer import Grant, Issuer, claim_text
+from failover.model.proxies import is_loopback
 from failover.model.user import Role
 from failover.policy.endpoints import url_problem
 from failover.policy.fields import Document, Duration, Name, OneLine, quote_value
@@ -113,11 +113,7 @@ def provider_url_problem(url: str, *, issuer: str = "") -> str:
 
 
 def is_on_loopback(url: str) -> bool:
-    host = urlsplit(url).hostname or ""
-    try:
-        return host == "localhost" or ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
+    return is_loopback(urlsplit(url).hostname or "")
 
 
 def read_keys_file(file: Path) -> list[dict[str, Any]]:

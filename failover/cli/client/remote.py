@@ -90,7 +90,7 @@ class Remote:
         return hello
 
     def _sign_in_if_due(self) -> None:
-        """Gets the session of a pipeline or pod, which stays in memory, and a new one in its last tenth. Raises Stop."""
+        """Signs a pipeline or pod in, and again after 90 % of the session, which stays in memory. Raises Stop."""
         if time.time() >= self._renews_at:
             signed_in, now = exchange(self.context, own_id_token(self.context)), time.time()
             self._token, self._renews_at = (

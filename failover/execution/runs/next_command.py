@@ -62,7 +62,7 @@ def connection_options(asked: Plan | api.Planning) -> list[str]:
 
 
 def volume_options(plan: Plan, applications: Collection[str], codes: Iterable[str]) -> list[str]:
-    """The flags for restored volumes with which these applications were planned, or that the refusals `codes` ask for."""
+    """The volume flags with which these applications were planned, or that the refusals `codes` ask for."""
     if plan.run_kind.about_database:
         return []
     moves = [move for part in plan.applications if part.application in applications for move in part.volumes]
