@@ -29,7 +29,13 @@ from failover.status.of_space import store_space_conditions
 from failover.status.of_steps import step_conditions
 from failover.status.of_suspensions import suspension_conditions
 from failover.status.of_unlisted import unlisted_workload_conditions
-from failover.status.of_volumes import RESTORE_BLOCKED, RESTORE_WAITS, late_backup_conditions, with_discard
+from failover.status.of_volumes import (
+    RESTORE_BLOCKED,
+    RESTORE_WAITS,
+    downtime_conditions,
+    late_backup_conditions,
+    with_discard,
+)
 from failover.status.of_zone_refusals import zone_refusal_conditions
 from failover.status.outages import domains_of, outages
 
@@ -50,6 +56,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *zone_refusal_conditions(status),
         *database_conditions(status),
         *late_backup_conditions(status),
+        *downtime_conditions(status, now),
         *dead_address_conditions(status),
         *blocked_probe_conditions(status),
         *failing_client_conditions(status),

@@ -22,7 +22,7 @@ from failover.status.incident_rows import IncidentRow
 from failover.status.suspension_rows import (
     SuspensionRow,
 )
-from failover.status.volume_rows import VolumeRow
+from failover.status.volume_rows import VolumeDowntime, VolumeRow
 
 Details = dict[str, Any]
 """A part that is only shown, and on which no condition depends."""
@@ -398,6 +398,7 @@ class ApplicationRow(TypedDict):
     """
     moves_volumes: NotRequired[bool]
     """A drain or failback has stopped it to copy its volumes, and its clients fail."""
+    downtime: NotRequired[VolumeDowntime | None]
     unpublished: NotRequired[bool]
     """None of its DNS names was ever published, so it has no clients."""
     first_deploy: NotRequired[bool]

@@ -1,4 +1,4 @@
-"""Derives the conditions about workloads with `volumes: restored`: late backups, a lost writer, and old data."""
+"""Derives the conditions about workloads with `volumes: restored`: late backups, downtime, a lost writer, old data."""
 
 from collections.abc import Iterator, Sequence
 
@@ -13,6 +13,8 @@ from failover.status.volume_rows import OLD_DATA, WRITER, VolumePlace, VolumeRow
 RESTORE_WAITS, RESTORE_BLOCKED = "restore-waits", "restore-blocked"
 RUNBOOK = "failover runbook volumes"
 TARGETS_NAMED = 3
+DOWNTIME_PAGES_AFTER_S = 60.0
+"""Like any other failure of clients: the person on call may not be the one who began the move."""
 
 
 def late_backup_conditions(status: Status) -> Iterator[Condition]:
@@ -30,6 +32,26 @@ def late_backup_conditions(status: Status) -> Iterator[Condition]:
                 severity=Severity.INFO if late["excused"] else DEFAULT,
                 rank=Rank.NONE if late["excused"] else DEFAULT,
                 shown=Shown.NOTE if late["excused"] else DEFAULT,
+            )
+
+
+def downtime_conditions(status: Status, now: float) -> Iterator[Condition]:
+    for row in status["applications"]:
+        downtime = row.get("downtime")
+        if downtime and now - seconds_of(downtime["since"]) >= DOWNTIME_PAGES_AFTER_S:
+            run = downtime["run"]
+            actor = "".join(f" by {opened['actor']}" for opened in status["runs"] if opened["id"] == run)
+            choice = (
+                f"Run {run}{actor} has stopped it on purpose. If its clients cannot wait, "
+                f"`failover abort {run}` starts it again where it was."
+            )
+            yield Condition.of(
+                "downtime-lasts",
+                row["name"],
+                sentence=f"{row['name']} has been down for over a minute while its volumes move. {choice}",
+                doing=choice,
+                since=downtime["since"],
+                commands=(f"failover report {run}",),
             )
 
 

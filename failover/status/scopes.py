@@ -22,6 +22,7 @@ APPLICATION_CODES = frozenset(
         "unclear-replicas",
         "application-certificate",
         "backup-late",
+        "downtime-lasts",
     }
 )
 """Codes whose subject starts with an application name."""

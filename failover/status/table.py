@@ -618,6 +618,9 @@ TABLE: Mapping[str, ConditionKind] = {
     "database-unseen": _database(WARN, Rank.DIFFERENCE, "database-waits"),
     # Workloads with `volumes: restored`
     "backup-late": ConditionKind(WARN, Rank.DIFFERENCE, TASK, "volumes"),
+    "downtime-lasts": ConditionKind(
+        PAGE, Rank.NONE, TASK, "volumes", "{subject} is down while its volumes move"
+    ),
     "restore-waits": _RESTORE,
     "restore-blocked": _RESTORE,
     # Drills and recovery objectives

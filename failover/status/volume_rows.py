@@ -75,3 +75,10 @@ def _safe_until_text(place: VolumePlace, at: str) -> str:
     if place["safe_until"]:
         return point_text(place["safe_until"], at)
     return "-" if place["role"] == WRITER else "unknown" if place["unknown"] else "no backup"
+
+
+class VolumeDowntime(TypedDict):
+    """The run that has stopped an application to copy its volumes, and since when its clients fail."""
+
+    run: str
+    since: str

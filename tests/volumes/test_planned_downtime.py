@@ -1,4 +1,4 @@
-"""A drain or failback stops the workload on purpose. That is said, and pages nobody unless it goes wrong."""
+"""A drain or failback stops the workload on purpose. That is said at once, and pages after a minute, as no outage."""
 
 from dataclasses import replace
 
@@ -22,8 +22,23 @@ def _own_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(clock, "_ahead_s", 0.0)
 
 
+def paged(fleet: VolumeFleet) -> list[str]:
+    return [page.message.code for page in fleet.receivers.received if page.notified]
+
+
+def test_a_downtime_of_under_a_minute_pages_nobody() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fleet.begin("drain")
+        await fleet.until_idle()
+        await fleet.clock.sleep(120)
+        assert fleet.published() == [SOUTH]
+        assert paged(fleet) == []
+
+    play(story, POLICY)
+
+
 @pytest.mark.parametrize("restore_fails", [False, True])
-def test_the_downtime_is_shown_and_neither_pages_nor_stirs_automation(restore_fails: bool) -> None:
+def test_a_long_downtime_is_shown_pages_once_and_does_not_stir_automation(restore_fails: bool) -> None:
     async def story(fleet: VolumeFleet) -> None:
         fleet.volumes.install(seconds=120)
         await fleet.begin("drain")
@@ -39,9 +54,8 @@ def test_the_downtime_is_shown_and_neither_pages_nor_stirs_automation(restore_fa
         await fleet.clock.sleep(60)
         assert fleet.running() == fleet.published() == [NORTH if restore_fails else SOUTH]
         assert len(fleet.runs()) == 1
-        assert [page.message.code for page in fleet.receivers.received if page.notified] == [
-            "run-partial"
-        ] * restore_fails
+        assert paged(fleet) == ["downtime-lasts"] + ["run-partial"] * restore_fails
+        assert "downtime-lasts" not in fleet.conditions()
         assert "is down" not in status_text(fleet)
 
     play(story, POLICY)
@@ -74,7 +88,7 @@ def test_requests_that_fail_between_the_start_and_the_change_of_dns_are_no_fault
     play(story, POLICY)
 
 
-def test_a_pod_that_starts_slowly_pages_nobody() -> None:
+def test_a_pod_that_starts_slowly_only_prolongs_the_downtime() -> None:
     async def story(fleet: VolumeFleet) -> None:
         fleet.clusters[SOUTH].ready_s = 100.0
         await fleet.begin("drain")
@@ -84,6 +98,6 @@ def test_a_pod_that_starts_slowly_pages_nobody() -> None:
         assert "OUTAGE" not in status_text(fleet)
         await fleet.until_idle()
         assert fleet.published() == [SOUTH]
-        assert [page.message.code for page in fleet.receivers.received if page.notified] == []
+        assert paged(fleet) == ["downtime-lasts"]
 
     play(story, POLICY)

@@ -135,7 +135,7 @@ def read_status(place: Place) -> Status:
 def healthy(status: Status, name: str = "") -> bool:
     """Whether `--exit-code` reports the fleet, or its application or domain `name`, as healthy."""
     focus = focus_on(status, name)
-    # Planned downtime raises no alarm, but its clients are not served.
+    # Planned downtime is no fault, but its clients are not served.
     is_down = any(row.get("moves_volumes") for row in focus.status["applications"])
     return is_healthy(focus.conditions) and not is_down and (not name or is_current(status))
 

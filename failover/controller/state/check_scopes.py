@@ -9,7 +9,7 @@ from itertools import islice
 
 from failover.controller.state.context import Context
 from failover.controller.state.new_names import overdue_hosts
-from failover.controller.state.stopped import is_down_for_volumes, stops_or_starts
+from failover.controller.state.stopped import stops_or_starts, volume_downtime
 from failover.controller.status.published import published_clusters
 from failover.model.checks import CheckScope
 from failover.model.ids import ApplicationName, ClusterName
@@ -48,7 +48,7 @@ class ScopeFinder:
             for one in policy.applications
             if one.name in history.first_publications
         }
-        down = {name for name in starting if is_down_for_volumes(context, policy.application(name))}
+        down = {name for name in starting if volume_downtime(context, policy.application(name))}
         inputs = (history, policy, knative, starting, down, self._published, workloads, due)
         if inputs != self._inputs:
             self._scopes = {

@@ -1,12 +1,16 @@
 """Says when the probe of an application is expected to fail because a run stops the application or starts it again."""
 
+from datetime import datetime
+
 from failover.controller.state.context import Context
 from failover.execution.journal.volume_records import volume_moves
 from failover.execution.runs.step_decisions import has_changed_dns
 from failover.execution.runs.step_gate import is_superseded
+from failover.model.codec import to_plain
 from failover.model.journal import Run, RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Application
+from failover.status.volume_rows import VolumeDowntime
 
 
 def stops_or_starts(context: Context, application: Application) -> bool:
@@ -26,10 +30,12 @@ def stops_or_starts(context: Context, application: Application) -> bool:
     )
 
 
-def is_down_for_volumes(context: Context, application: Application) -> bool:
-    """Whether a drain or failback has stopped the application to copy its volumes, and DNS is unchanged."""
+def volume_downtime(context: Context, application: Application) -> VolumeDowntime | None:
+    """Set while a drain or failback has stopped the application to copy its volumes, and DNS is unchanged."""
     run = _planned_volume_move(context, application)
-    return run is not None and run.closed_at is None and not has_changed_dns(run, application.name)
+    if run is None or run.closed_at is not None or has_changed_dns(run, application.name):
+        return None
+    return {"run": run.id, "since": to_plain(min(_stop_times(run, application)))}
 
 
 def _planned_volume_move(context: Context, application: Application) -> Run | None:
@@ -38,15 +44,17 @@ def _planned_volume_move(context: Context, application: Application) -> Run | No
     run = next((run for run in runs if application.name in run.applications), None)
     if run is None or run.plan.answers_loss or run.state is RunState.HALTED or is_superseded(run):
         return None
+    return run if _stop_times(run, application) else None
+
+
+def _stop_times(run: Run, application: Application) -> list[datetime]:
+    """When the run stopped each of the application's workloads whose volumes it moves."""
     moves = (
         move for part, move in volume_moves(run) if part.application == application.name and part.records
     )
     stops = {(move.source, move.workload) for move in moves}
-    is_stopped = any(
-        (step.cluster, step.workload) in stops and run.steps[step.id].may_have_applied
-        for step in run.plan.scales
-    )
-    return run if is_stopped else None
+    progresses = (run.steps[step.id] for step in run.plan.scales if (step.cluster, step.workload) in stops)
+    return [progress.intended_at or progress.since for progress in progresses if progress.may_have_applied]
 
 
 def _deploy_with_zero_replicas(context: Context, application: Application) -> Run | None:

@@ -16,7 +16,7 @@ from failover.controller.state.context import Context
 from failover.controller.state.new_names import is_unpublished
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.starting import is_first_deploy, starting_clusters
-from failover.controller.state.stopped import is_down_for_volumes
+from failover.controller.state.stopped import volume_downtime
 from failover.controller.status.addresses import dead_address_rows
 from failover.controller.status.cron_jobs import stranded_cron_jobs
 from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows, with_lacking_replicas
@@ -404,7 +404,8 @@ def _application_rows(
             "intended": desired.get(item.name),
             "adaptive": why_not_adaptive(item, single_writers) is None,
             "stopped": comparison.is_stopped(item),
-            "moves_volumes": is_down_for_volumes(context, item),
+            "moves_volumes": bool(downtime := volume_downtime(context, item)),
+            "downtime": downtime,
             "unpublished": is_unpublished(context, item),
             "first_deploy": is_first_deploy(context, item),
             "starting": sorted(
