@@ -155,7 +155,8 @@ def test_a_drain_whose_leader_is_killed_and_its_failback_lose_nothing(wikis: lis
         assert wiki.lacking_in(east) == known
         assert regions_in_order(wiki, began)[-2:] == ["west", "east"]
         assert len(regions_in_order(wiki, began)) <= 3
-    assert [page for page in fleet.pages(began) if "wiki" in page.title or "notes" in page.title] == []
+    titles = [page.title for page in fleet.pages(began) if "wiki" in page.title or "notes" in page.title]
+    assert [title for title in titles if "is down while its volumes move" not in title] == []
 
 
 def watch_status_until_it_asks(fleet: Fleet) -> None:

@@ -109,6 +109,22 @@ def test_after_two_losses_the_failbacks_leave_the_workload_at_home_and_stop_the_
     play(story)
 
 
+def test_a_failback_keeps_the_old_pod_while_the_cluster_with_the_data_is_lost() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        await fleet.say("cordon", target=f"cluster/{WEST}")
+        for lost, domain in ((NORTH, "region/north"), (SOUTH, "region/south")):
+            await fleet.lose(lost)
+            await fleet.finish("evacuation", domain, **AFTER_LOSS, discard=True)
+            await fleet.revive(lost)
+            await fleet.clock.sleep(100)
+        await fleet.lose(NORTH)
+        with pytest.raises(Refused, match="north-1 cannot back up"):
+            await fleet.finish("failback", "region/south")
+        assert SOUTH in fleet.running()
+
+    play(story)
+
+
 def test_a_claim_that_the_restore_leaves_out_warns_and_stops_a_drain(monkeypatch: pytest.MonkeyPatch) -> None:
     async def story(fleet: VolumeFleet) -> None:
         report, state = InMemoryStepJobs.backup_report, fleet.clusters[NORTH].state

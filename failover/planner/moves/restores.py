@@ -26,7 +26,12 @@ from failover.model.values import replace
 from failover.model.volumes import VolumeMove, VolumeState, VolumeTransfer, old_data_sentence
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
-from failover.planner.moves.volumes import can_back_up, empty_volume_warning, loss_refusal
+from failover.planner.moves.volumes import (
+    can_back_up,
+    empty_volume_warning,
+    loss_refusal,
+    needs_accepted_loss,
+)
 from failover.planner.steps.builder import ApplicationSteps, Builder, Resize, ids
 from failover.planner.team_steps.moves import move_kind
 from failover.planner.team_steps.ordering import left_out, needing, team_step
@@ -86,6 +91,11 @@ def _with_old_pods_stopped(
         if (workload.ref, cluster) not in targets
         if (state := fleet.read_state(cluster, workload.ref)) and state.wanted
     ]
+    for workload in application.restored_workloads:
+        is_stopped = any(stop.workload == workload.ref for stop in stops)
+        if is_stopped and needs_accepted_loss(fleet, workload):
+            # The cluster with the current data is lost, so the old pod may be the only one that answers clients.
+            return left_out(part, loss_refusal(fleet, application, workload))
     notes = (f"{stop.workload} stops in {stop.cluster}, whose volumes keep their old data" for stop in stops)
     steps = Builder(application=application.name).move_writer(stops, (), ())
     return replace(
