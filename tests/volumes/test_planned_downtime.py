@@ -61,6 +61,18 @@ def test_a_long_downtime_is_shown_pages_once_and_does_not_stir_automation(restor
     play(story, POLICY)
 
 
+def test_repeating_a_failed_move_does_not_restart_the_minute() -> None:
+    async def story(fleet: VolumeFleet) -> None:
+        fleet.volumes.install(seconds=20)
+        fleet.volumes.flaws[SOUTH] = Flaw.RESTORES_NOTHING
+        await fleet.begin("drain")
+        await fleet.until(lambda: fleet.runs()[0].closed_at, seconds=58, step=0.5)
+        await fleet.begin("drain")
+        await fleet.until(lambda: "downtime-lasts" in fleet.conditions(), seconds=25, step=0.5)
+
+    play(story, POLICY)
+
+
 def test_the_loss_of_the_source_during_the_downtime_pages() -> None:
     async def story(fleet: VolumeFleet) -> None:
         fleet.volumes.install(seconds=300)

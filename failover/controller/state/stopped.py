@@ -12,6 +12,9 @@ from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.status.volume_rows import VolumeDowntime
 
+SAME_DOWNTIME_S = 15.0
+"""A move that is repeated this soon continues the last one's downtime: its pod has hardly started."""
+
 
 def stops_or_starts(context: Context, application: Application) -> bool:
     """Whether such a run is under way, or has ended so recently that the probes have not recovered yet."""
@@ -35,7 +38,14 @@ def volume_downtime(context: Context, application: Application) -> VolumeDowntim
     run = _planned_volume_move(context, application)
     if run is None or run.closed_at is not None or has_changed_dns(run, application.name):
         return None
-    return {"run": run.id, "since": to_plain(min(_stop_times(run, application)))}
+    since = min(_stop_times(run, application))
+    for earlier in reversed(context.history.runs):
+        if earlier.closed_at is not None and application.name in earlier.applications:
+            stops = _stop_times(earlier, application)
+            if not stops or (since - earlier.closed_at).total_seconds() > SAME_DOWNTIME_S:
+                break
+            since = min(stops)
+    return {"run": run.id, "since": to_plain(since)}
 
 
 def _planned_volume_move(context: Context, application: Application) -> Run | None:
