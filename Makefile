@@ -22,7 +22,7 @@ FRESH ?= 2000
 CASES ?= 2000
 CRASH_ARGS ?=
 OUTAGE_ARGS ?=
-IMAGE ?= failover:0.4.0
+IMAGE ?= failover:0.5.0
 # Tests start hundreds of programs. Without cached bytecode each would compile all of its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 # These targets keep every core busy. Threads of numpy would only spin.

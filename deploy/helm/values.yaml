@@ -2,7 +2,7 @@
 # `failover install` sets the values of this first part, and makes the Secrets.
 fleet: my-fleet
 cluster: my-cluster          # this cluster's name in the policy, and that of its vantage
-image: failover:0.4.0        # `make image` builds this image
+image: failover:0.5.0        # `make image` builds this image
 ownImage: false              # true if `--image CLUSTER=IMAGE` chose this cluster's image
 architecture: ""             # selects nodes by kubernetes.io/arch, unless nodeSelector sets that label
 proposed: {}                 # what `failover install` has chosen for this cloud, kept for its next run

@@ -45,7 +45,7 @@ RUN_ELSEWHERE = {
     "tests/install types it on real nodes, with Traefik as the ingress controller.": (
         "failover install --new-session-key",
         "failover install --renew",
-        "failover install east west central --image registry.example/failover:0.4.0",
+        "failover install east west central --image registry.example/failover:0.5.0",
         "failover init east west --fleet prod --example web",
         "failover join east west --endpoint service/ingress-nginx/ingress-nginx-controller",
         "failover join central --witness",
@@ -136,7 +136,7 @@ RUN_ELSEWHERE = {
 }
 RUN_IN_ANOTHER_FORM = {
     "It takes minutes. The rig of tests/e2e and tests/install runs the same script.": (
-        "make image IMAGE=registry.example/failover:0.4.0",
+        "make image IMAGE=registry.example/failover:0.5.0",
     ),
     "It starts a lab. tests/lab/test_faults.py runs it with --no-controller.": ("failover lab up",),
     "It starts a lab. tests/lab/test_scenarios.py runs every scenario with -o json.": (

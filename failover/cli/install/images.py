@@ -25,7 +25,7 @@ def check_image_names(given: Sequence[str]) -> None:
             raise Stop(
                 exit_codes.USAGE,
                 f"--image: {image!r} is not the name of an image. Write REGISTRY/REPOSITORY:TAG with the repository in lower case "
-                "and without https://, such as registry.example/failover:0.4.0. Nothing was changed.",
+                "and without https://, such as registry.example/failover:0.5.0. Nothing was changed.",
             )
 
 

@@ -19,7 +19,7 @@ from tests.e2e.rig.waiting import RigError
 from tests.servers.kubernetes.build import alone, say
 
 CHECKOUT = Path(__file__).parents[3]
-IMAGE, NEXT_IMAGE = "registry.example/failover:0.4.0", "registry.example/failover:0.4.1"
+IMAGE, NEXT_IMAGE = "registry.example/failover:0.5.0", "registry.example/failover:0.5.1"
 """Two names of the same content, so that a test can upgrade."""
 EARLIER_COMMIT, EARLIER_IMAGE = "68fb9d71", "registry.example/failover:earlier"
 """The oldest release whose installation has to be upgraded."""
