@@ -115,6 +115,8 @@ def print_summary(scores: list[Score]) -> None:
         f"{title} {sum(getattr(score, name) for score in scores):.0f}" for title, name in columns.items()
     )
     print("failed requests: " + ", ".join(totals))
+    saved, harmed = sum(score.saved for score in scores), sum(score.harmed for score in scores)
+    print(f"against doing nothing: {saved:.0f} requests saved, {harmed:.0f} harmed")
     print(f"{sum(score.verdict == 'ok' for score in scores)} of {len(scores)} shapes meet the aim")
 
 

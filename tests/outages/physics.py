@@ -135,6 +135,8 @@ class Physics:
                     advised=deque([fleet.baseline[region]], maxlen=SCALE_DOWN_AFTER_S // AUTOSCALER_EVERY_S),
                 )
         self.lost = 0.0
+        self.failed = Counter[tuple[int, str]]()
+        """The failed requests by second and application."""
         """The failed requests so far."""
         self._caches = {name: (Caches(fleet.ttl), Caches(STICKY_S)) for name in fleet.application_names}
         self._bad_origins = {
@@ -183,7 +185,9 @@ class Physics:
                 place = self.places[application, region]
                 self._serve(second, place, loads)
                 # A request is lost if its first attempt and every retry fail.
-                lost += place.load * place.failing ** (fleet.retries + 1) / fleet.demand / fleet.applications
+                failed = place.load * place.failing ** (fleet.retries + 1) / fleet.demand / fleet.applications
+                self.failed[second, application] += failed
+                lost += failed
                 # Each autoscaler acts in the middle of its period, and not in the second in which a fault begins.
                 due = fleet.autoscaler and second % AUTOSCALER_EVERY_S == AUTOSCALER_EVERY_S // 2
                 if due and not self.shape.share(second, region, ("dead",)):

@@ -38,6 +38,8 @@ class Result:
     began: float
     """The world's time when the outage began. All other times are seconds since then."""
     lost: float = 0.0
+    failed: Counter[tuple[int, str]] = field(default_factory=Counter)
+    """As `Physics.failed`."""
     failing_at_end: float = 0.0
     answers: list[tuple[int, str, Answer]] = field(default_factory=list)
     """Each change of DNS, with its time and application."""
@@ -115,7 +117,7 @@ async def play(shape: Shape, options: Options) -> Result:
         if later < shape.played_s:
             recorder.record_overload()
         await world.clock.sleep(1)
-    result.lost = world.physics.lost
+    result.lost, result.failed = world.physics.lost, world.physics.failed
     return result
 
 

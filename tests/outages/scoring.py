@@ -8,7 +8,7 @@ from tests.support.page_rules import DELIVERY_S, UNPAGED_MAX_S, PagerEvent, brok
 
 from .playing import Result
 from .shape import Shape
-from .yardsticks import do_nothing, ideal_operator, name_server
+from .yardsticks import ideal_operator, name_server, untouched_fleet
 
 AIM = 0.8
 NOISE = 10.0
@@ -88,6 +88,9 @@ class Score:
     nothing: float
     server: float
     ideal: float
+    saved: float = 0.0
+    harmed: float = 0.0
+    """Requests that fail only without the controller, and only with it. Each second and application counts by itself."""
     changes: int = 0
     server_changes: float = 0.0
     overload: Overload | None = None
@@ -122,13 +125,18 @@ class Score:
 
 
 def score_of(shape: Shape, result: Result, *, pages_count: bool = True) -> Score:
-    nothing, (server, server_changes) = do_nothing(shape), name_server(shape)
+    untouched, (server, server_changes) = untouched_fleet(shape), name_server(shape)
+    nothing = untouched.lost
     broken = broken_page_rules(result.pager, causes=shape.causes, hurt=result.hurt, failing=result.failing)
     return Score(
         lost=result.lost,
         nothing=nothing,
         server=server,
         ideal=min(nothing, ideal_operator(shape)),
+        saved=(
+            untouched.failed - result.failed
+        ).total(),  # a Counter's difference keeps only what is positive
+        harmed=(result.failed - untouched.failed).total(),
         changes=result.changes,
         server_changes=server_changes,
         overload=judge_overload(

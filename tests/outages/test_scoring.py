@@ -4,9 +4,10 @@ from math import inf
 
 import pytest
 
-from tests.outages.scoring import Score, judge_overload
+from tests.outages.playing import Result
+from tests.outages.scoring import Score, judge_overload, score_of
 from tests.outages.shape import FLEETS_FOLDER, FOLDER, read_shape
-from tests.outages.yardsticks import do_nothing, ideal_operator, name_server
+from tests.outages.yardsticks import do_nothing, ideal_operator, name_server, untouched_fleet
 from tests.support.page_rules import PagerEvent, broken_page_rules
 
 
@@ -16,6 +17,17 @@ from tests.support.page_rules import PagerEvent, broken_page_rules
 def test_the_yardsticks_follow_from_the_shape(name: str, nothing: int, ideal: int) -> None:
     shape = read_shape(*FOLDER.glob(f"{name}*"))
     assert (round(do_nothing(shape)), round(ideal_operator(shape))) == (nothing, ideal)
+
+
+def test_requests_saved_in_one_second_do_not_hide_those_harmed_in_another() -> None:
+    shape = read_shape(*FLEETS_FOLDER.glob("f04*"))
+    untouched = untouched_fleet(shape)
+    result = Result(began=0, failed=untouched.failed.copy())
+    saved = result.failed.pop((100, "shop"))
+    result.failed[101, "shop"] += 0.25
+    score = score_of(shape, result)
+    assert saved > 0
+    assert (score.saved, score.harmed) == pytest.approx((saved, 0.25))
 
 
 @pytest.mark.parametrize(("name", "lost", "changes"), [("f01", 658, 31), ("f04", 10, 1), ("f06", 8, 1)])

@@ -41,10 +41,14 @@ def _publish(fleet: Fleet, regions: Sequence[str]) -> Answer:
 
 
 def do_nothing(shape: Shape) -> float:
+    return untouched_fleet(shape).lost
+
+
+def untouched_fleet(shape: Shape) -> Physics:
     clock, physics, answers = _bare_fleet(shape)
     for clock.mono in range(shape.seconds):
         physics.step(clock.mono, answers)
-    return physics.lost
+    return physics
 
 
 def name_server(shape: Shape) -> tuple[float, float]:
