@@ -21,7 +21,6 @@ from tests.e2e.traffic import Traffic
 
 SHOP = f"shop.{ZONE}"
 SHOP_OBJECTS = Path(__file__).with_name("shop.yaml")
-CLIENTS = ("new", *(f"kept-{region}" for region in REGIONS))
 REPLICAS = 2
 """In each region, as in shop.yaml."""
 CONNECTION_DRAIN_S = 25
@@ -37,8 +36,9 @@ CHART_VALUES = {
 class Fleet:
     """Apart from `status`, `leader` and `runs`, its methods ask kubectl, the name server, the clients or the receiver."""
 
-    def __init__(self, rig: Rig, *, profile: str = "balanced", ttl_s: int = 10) -> None:
-        self.rig, self.laptop, self.regions = rig, rig.laptop, rig.regions
+    def __init__(self, rig: Rig, *, profile: str = "balanced", ttl_s: int = 10, witness: str = "") -> None:
+        self.rig, self.laptop = rig, rig.laptop
+        self.regions = {name: region for name, region in rig.regions.items() if name != witness}
         self.profile, self.ttl_s = profile, ttl_s
         self.broken_at: dict[str, float] = {}
         self._log = rig.laptop.home / "requests.jsonl"
@@ -107,7 +107,8 @@ class Fleet:
 
         def served() -> Traffic | None:
             traffic = self.traffic(since)
-            return traffic if all(traffic.of(client).served_for_s >= for_s for client in CLIENTS) else None
+            clients = ("new", *(f"kept-{name}" for name in self.regions))
+            return traffic if all(traffic.of(client).served_for_s >= for_s for client in clients) else None
 
         return self.wait_for(f"{for_s:.0f} s without a failed request", served)
 

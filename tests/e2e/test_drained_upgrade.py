@@ -1,4 +1,4 @@
-"""The last release drains a region, and this one is installed over it and fails the region back. Then it is rolled back.
+"""Release 0.3.0 drains a region, and this one is installed over it and fails the region back. Then it is rolled back.
 
 It has a rig of its own. The file's name sorts early, so that this rig has ended before the shared fleet starts.
 """
@@ -12,7 +12,7 @@ import pytest
 from tests.e2e import policies
 from tests.e2e.fleet import CONNECTION_DRAIN_S, Fleet
 from tests.e2e.machine import Machine
-from tests.e2e.rig.images import EARLIER_IMAGE, IMAGE, LAST_RELEASE_COMMIT
+from tests.e2e.rig.images import EARLIER_IMAGE, IMAGE, SEGMENTS_COMMIT
 from tests.e2e.rig.rig import REGIONS, running_rig
 from tests.e2e.test_an_old_installation import BACKUPS, anchor, install_the_earlier_release
 from tests.e2e.test_planned_moves import unnoticed
@@ -26,7 +26,7 @@ def fleet(machine_before: Machine, tmp_path_factory: pytest.TempPathFactory) -> 
     with running_rig(tmp_path_factory.mktemp("drained") / "rig") as rig:
         found = Fleet(rig)
         found.serve_clients()
-        with rig.earlier_release(LAST_RELEASE_COMMIT):
+        with rig.earlier_release(SEGMENTS_COMMIT):
             install_the_earlier_release(found)
             policies.change_spec(rig, "shop", connectionDrain=f"{CONNECTION_DRAIN_S}s")
             found.laptop.type("failover policy push policies --yes")
@@ -37,7 +37,7 @@ def fleet(machine_before: Machine, tmp_path_factory: pytest.TempPathFactory) -> 
 def test_no_request_fails_and_nobody_is_paged(fleet: Fleet) -> None:
     user = Installation(fleet.rig)
     with unnoticed(fleet):
-        with fleet.rig.earlier_release(LAST_RELEASE_COMMIT):
+        with fleet.rig.earlier_release(SEGMENTS_COMMIT):
             user.type("failover drain region/west --reason maintenance --yes")
             head, runs = anchor(user), fleet.runs()
         fleet.wait_for("the end of west's pods", lambda: (fleet.published(), fleet.replicas()) == DRAINED)
@@ -53,10 +53,10 @@ def test_no_request_fails_and_nobody_is_paged(fleet: Fleet) -> None:
         fleet.fail_back("west")
 
 
-def test_the_last_release_comes_back_from_the_backup_of_the_upgrade(fleet: Fleet) -> None:
+def test_the_earlier_release_comes_back_from_the_backup_of_the_upgrade(fleet: Fleet) -> None:
     user, began = Installation(fleet.rig), time.time()
     (backup,) = (fleet.laptop.home / BACKUPS).iterdir()
-    with fleet.rig.earlier_release(LAST_RELEASE_COMMIT):
+    with fleet.rig.earlier_release(SEGMENTS_COMMIT):
         head = re.findall(r"head (\d+:\w+)", user.type(f"failover audit verify --state {backup}"))[0]
         user.type(f"failover install --restore {backup} --image {EARLIER_IMAGE} {PATIENTLY} --yes")
         pods = [user.get(name, "pod/failover-controller-0") for name in REGIONS]

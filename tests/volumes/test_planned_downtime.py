@@ -55,6 +55,8 @@ def test_a_long_downtime_is_shown_pages_once_and_does_not_stir_automation(restor
         assert fleet.running() == fleet.published() == [NORTH if restore_fails else SOUTH]
         assert len(fleet.runs()) == 1
         assert paged(fleet) == ["downtime-lasts"] + ["run-partial"] * restore_fails
+        titles = [page.message.title for page in fleet.receivers.received if page.notified]
+        assert "shop is down while its volumes move" in titles[0]
         assert "downtime-lasts" not in fleet.conditions()
         assert "is down" not in status_text(fleet)
 

@@ -23,7 +23,8 @@ IMAGE, NEXT_IMAGE = "registry.example/failover:0.5.0", "registry.example/failove
 """Two names of the same content, so that a test can upgrade."""
 EARLIER_COMMIT, EARLIER_IMAGE = "68fb9d71", "registry.example/failover:earlier"
 """The oldest release whose installation has to be upgraded."""
-LAST_RELEASE_COMMIT = "3699d073"
+SEGMENTS_COMMIT, SUSPENSIONS_COMMIT = "3699d073", "cd893bb3"
+"""The last commits of the releases 0.3.0 and 0.4.0."""
 EARLIER_ETCD_IMAGE = "etcd-development/etcd:v3.6.8"
 WHEEL_SOURCES = ("failover", "pyproject.toml", "README.md", "LICENSE")
 IMAGE_SOURCES = ("failover", "pyproject.toml", "constraints.txt", "deploy/image")
