@@ -47,6 +47,7 @@ from .servers.tiers import (
     PATRONI,
     POWERDNS,
     PROMTOOL,
+    REGISTRY,
     RENDERERS,
     REQUIRE,
     RESTIC,
@@ -82,6 +83,7 @@ TIER_OF_FIXTURE = {
     "chromium_tier": CHROMIUM,
     "axe_tier": AXE,
     "image_tier": IMAGE,
+    "registry_tier": REGISTRY,
     "cloudnative_pg_tier": CLOUDNATIVE_PG,
     "argo_rollouts_tier": ARGO_ROLLOUTS,
     "keda_tier": KEDA,
@@ -207,6 +209,11 @@ def chromium_tier() -> None:
 @pytest.fixture(scope="session")
 def image_tier() -> None:
     require_tier(IMAGE)
+
+
+@pytest.fixture(scope="session")
+def registry_tier() -> None:
+    require_tier(REGISTRY)
 
 
 @pytest.fixture(scope="session")

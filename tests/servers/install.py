@@ -38,6 +38,10 @@ PACKAGES = (
     "fonts-dejavu-core",
     "mmdebstrap",
     "umoci",
+    "skopeo",
+    "docker-registry",
+    "jq",
+    "openssl",
     "bubblewrap",
     "iproute2",
     "systemd",
@@ -72,7 +76,8 @@ def install_packages(packages: Sequence[str], *, lists: Path = APT_LISTS) -> boo
         say(f"apt-get could not install {listed}; its own words are above.")
     elif Path("/run/systemd/system").is_dir():
         say(
-            "`systemctl disable named knot nginx pdns postgresql prometheus prometheus-alertmanager` keeps them from starting with the machine, where you do not want it."
+            "`systemctl disable docker-registry named knot nginx pdns postgresql prometheus prometheus-alertmanager` "
+            "keeps them from starting with the machine, where you do not want it."
         )
     return done.returncode == 0
 

@@ -202,6 +202,15 @@ def image_problem() -> str | None:
     return None if os.geteuid() == 0 else "The image's files belong to root, so only root can unpack it."
 
 
+def registry_problem() -> str | None:
+    """What keeps a release from being pushed to a registry on loopback."""
+    programs = ("docker-registry", "skopeo", "umoci", "jq", "openssl")
+    missing = " ".join(name for name in programs if not shutil.which(name))
+    if not missing:
+        return None
+    return f"The registry tier needs `apt-get install {missing}` as root, or `make test-all` as root, which does it."
+
+
 def cloudnative_pg_problem() -> str | None:
     """What keeps the operator and its pods from running."""
     missing = [name for name in ("bwrap", "ip", "nsenter", "setpriv") if shutil.which(name) is None]
@@ -266,6 +275,7 @@ NGINX = Tier(name="nginx", title="nginx, for its rate limit", problem=nginx_prob
 CHROMIUM = Tier(name="chromium", title="Chromium, for the live page", problem=chromium_problem)
 AXE = Tier(name="axe", title="axe-core, for its accessibility", problem=axe_problem)
 IMAGE = Tier(name="image", title="Our image and systemd units", problem=image_problem)
+REGISTRY = Tier(name="registry", title="A container registry and skopeo", problem=registry_problem)
 CLOUDNATIVE_PG = Tier(
     name="cloudnative-pg",
     title=f"CloudNativePG {cloudnative_pg.VERSION} with PostgreSQL",
@@ -283,6 +293,7 @@ LONG_TIERS: tuple[Tier, ...] = (CLOUDNATIVE_PG, ARGO_ROLLOUTS, KEDA, FLUX, ARGO_
 """Only `make test-long` needs and builds these."""
 DEBIAN_TIERS: tuple[Tier, ...] = (
     IMAGE,
+    REGISTRY,
     BIND,
     KNOT,
     POWERDNS,
