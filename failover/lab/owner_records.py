@@ -43,7 +43,7 @@ def owner_records(lab: Lab, provider: str) -> list[dict[str, Any]]:
 
 
 def _weighted(lab: Lab) -> Iterator[tuple[LabCluster, int]]:
-    return zip(lab.clusters, cycle(WEIGHTS))
+    return zip(lab.serving, cycle(WEIGHTS))
 
 
 def _alias(lab: Lab, name: str, cluster: LabCluster, weight: int) -> dict[str, Any]:

@@ -126,6 +126,7 @@ def up(
     etcd: bool = False,
     database: bool = False,
     drill: bool = False,
+    regions: int = 3,
     vantages: int = 5,
     distance_s: float = 0.0,
     line: WriteLine,
@@ -147,6 +148,7 @@ def up(
             dashboard=True,
             remote=True,
             etcd=etcd,
+            regions=regions,
             vantages=vantages,
             distance_s=distance_s,
             **dns_lab_options(dns, weights=weights, steer=steer),
@@ -172,6 +174,8 @@ def up(
         talk(
             "the lab runs; copy the two lines above into another terminal, then try `failover status`. Ctrl-C ends it."
         )
+        for witness in lab.lab.witnesses:
+            talk(f"north and south run the applications; {witness} is the witness, and runs none")
         talk(f"the lab's live page is at {page}")
         for site in lab.lab.sites:
             talk(

@@ -31,8 +31,12 @@ def make_lab(preset: str = "three-regions", **changes: Any) -> Lab:
     * `etcd`: give each region a controller and an etcd member (`Lab.sites`).
     * `applications`: rows of (name, deployments, replicas[, mode[, further fields of LabApplication]]).
     * `vantages`: 5, or 3 with `etcd`, in which case only the controllers probe.
+    * `regions`: 3, or 2, in which case the third region is only a witness.
     """
     places = PRESETS[preset]
+    serving_regions = changes.pop("regions", 3)
+    if serving_regions not in (2, 3):
+        raise ScenarioError("unsupported number of regions: a lab has 3 regions, or 2 and a witness")
     dns = tuple(changes.pop("dns", ["rfc2136"]))
     ports = free_ports(len(places) + 4 + 3 * len(dns))
     standby_port = ports.pop() if changes.pop("standby", False) else 0
@@ -72,7 +76,8 @@ def make_lab(preset: str = "three-regions", **changes: Any) -> Lab:
             for number, region in enumerate(regions)
         ),
     )
-    share = REPLICAS_PER_CLUSTER * len(places)
+    witnesses = tuple(cluster.name for cluster in clusters if cluster.region in regions[serving_regions:])
+    share = REPLICAS_PER_CLUSTER * (len(clusters) - len(witnesses))
     rows = changes.pop("applications", [["shop", 3, share], ["ledger", 1, share]])
     applications = tuple(
         LabApplication(
@@ -95,5 +100,6 @@ def make_lab(preset: str = "three-regions", **changes: Any) -> Lab:
         standby_port=standby_port,
         dashboard_port=dashboard_port,
         sites=sites,
+        witnesses=witnesses,
         **changes,
     )

@@ -193,6 +193,7 @@ class LabProcesses:
                 }
                 for app in self.lab.applications
                 for name in workload_names(app)
+                if any(cluster in self.lab.serving for cluster in clusters)
             ],
             "clusters": [
                 {
@@ -222,7 +223,7 @@ class LabProcesses:
             for app in self.lab.applications
         ]
         aliases = {f"{DATABASE}.{ZONE}.": f"{member_host(one)}." for one in self.lab.members[:1]}
-        balancers = {self.lab.hostname_of(one): one.address for one in self.lab.clusters}
+        balancers = {self.lab.hostname_of(one): one.address for one in self.lab.serving}
         return {
             "apex": ZONE,
             "prepare": self.lab.prepare,

@@ -59,7 +59,7 @@ class LabVantage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LabApplication:
-    """An application with `deployments` workloads of `replicas` each, spread over all clusters.
+    """An application with `deployments` workloads of `replicas` each, spread over all serving clusters.
 
     * `policy`, `workload`: fields that replace those of its policy document and of its workload entries.
     * `window`: weights by domain, for a time window of half an hour that begins at a full minute, 25 to 85 s from now.
@@ -94,6 +94,7 @@ class Lab:
     * `database`: the lab has a database, with members in the first two regions. The first application is served `beside` the
     writer.
     * `drill`: the spec of the Drill `monthly`; empty for none.
+    * `witnesses`: the clusters that have no application, no endpoint and no address in DNS.
     """
 
     clusters: tuple[LabCluster, ...]
@@ -121,6 +122,12 @@ class Lab:
     prices: dict[str, float] = field(default_factory=dict)
     database: bool = False
     drill: dict[str, Any] = field(default_factory=dict)
+    witnesses: tuple[str, ...] = ()
+
+    @property
+    def serving(self) -> tuple[LabCluster, ...]:
+        """The clusters that may run applications."""
+        return tuple(cluster for cluster in self.clusters if cluster.name not in self.witnesses)
 
     @property
     def measures_clients(self) -> bool:
@@ -136,7 +143,7 @@ class Lab:
 
     def initial_clusters(self, application: LabApplication) -> tuple[LabCluster, ...]:
         """The clusters in which an application begins."""
-        return self.in_domain(self.regions[0]) if self.is_beside(application) else self.clusters
+        return self.in_domain(self.regions[0]) if self.is_beside(application) else self.serving
 
     @property
     def regions(self) -> tuple[str, ...]:
@@ -243,19 +250,22 @@ def _fleet(lab: Lab, digests: dict[str, str], ca_file: Path, kubeconfig: Path) -
             }
             for provider, regions in providers.items()
         ],
+        **({"witnesses": list(lab.witnesses)} if lab.witnesses else {}),
         "vantages": [_vantage(lab, vantage, digests) for vantage in lab.vantages],
     }
 
 
 def _cluster(lab: Lab, one: LabCluster, ca_file: Path, kubeconfig: Path) -> dict[str, Any]:
     """A cluster's policy entry. Where all records are aliases, its endpoint is a host name alone, as at EKS."""
+    access = {"access": {"kubeconfig": str(kubeconfig), "context": one.name}, "fence": "policy"}
+    if one.name in lab.witnesses:
+        return {"name": one.name, **access}
     hostname = lab.hostname_of(one)
     by_name = lab.steer and lab.dns == ("route53",)
     return {
         "name": one.name,
         "endpoint": {"hostname": hostname} if by_name else {"ipv4": [one.address], "hostname": hostname},
-        "access": {"kubeconfig": str(kubeconfig), "context": one.name},
-        "fence": "policy",
+        **access,
         "probe": {
             "kind": "https",
             **({"address": one.address, "serverName": hostname} if by_name else {}),
@@ -362,7 +372,7 @@ def _database(lab: Lab) -> dict[str, Any]:
 
 def _application(lab: Lab, one: LabApplication) -> dict[str, Any]:
     """Build the spec of an Application document."""
-    placement = [{"cluster": cluster.name, "weight": 1, "min": 1} for cluster in lab.clusters]
+    placement = [{"cluster": cluster.name, "weight": 1, "min": 1} for cluster in lab.serving]
     if lab.is_beside(one):
         placement = [
             {"cluster": cluster.name} for region in lab.regions[:2] for cluster in lab.in_domain(region)

@@ -75,6 +75,10 @@ StoreKind = Annotated[
         "--store", metavar="KIND", help="State store: sqlite, or etcd (one etcd member per region)."
     ),
 ]
+RegionCount = Annotated[
+    int,
+    typer.Option("--regions", help="Number of regions that run applications: 3, or 2 and a witness."),
+]
 VantageCount = Annotated[
     int,
     typer.Option(
@@ -91,6 +95,7 @@ def lab_up(
     controller: Annotated[
         bool, typer.Option("--controller/--no-controller", help="Also run the controller.")
     ] = True,
+    regions: RegionCount = 3,
     dns: DnsProviders = None,
     weights: WeightedRecords = False,
     steer: SteerOption = False,
@@ -132,6 +137,7 @@ def lab_up(
         etcd=etcd,
         database=database,
         drill=drill,
+        regions=regions,
         vantages=vantages,
         distance_s=int(milliseconds[1]) / 1000,
         line=render.line,
