@@ -93,9 +93,11 @@ def survivability(
         passing = replace(snapshot, services={}, uncovered_names={})
         if_passing = Forecaster(passing, policy, situation, controllers, unlisted, pods_s, steps)
         outcomes = [_blaming_checks(outcome, if_passing) for outcome in outcomes]
+    # A witness never receives replicas, so its refusal is no news.
+    refusals = (refusal for name, refusal in forecaster.targets.items() if name not in policy.fleet.witnesses)
     return Survivability(
         outcomes=tuple(outcomes),
-        unknown=(*(refusal.sentence for refusal in forecaster.targets.values() if refusal), *unable),
+        unknown=(*(refusal.sentence for refusal in refusals if refusal), *unable),
         witnesses=witnesses_by_region(policy.fleet, forecaster.blind),
         idle=tuple(_idle_workloads(fleet)),
         notes=tuple(provider_notes(fleet)),

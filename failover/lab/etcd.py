@@ -18,7 +18,7 @@ class LabSite:
     """The ports of one region's controller and etcd member.
 
     `peer_relay`: the port by which other etcd members reach this one. `routes`: the ports by which the controller reaches each
-    member, the local one first.
+    member, the local one first. `member`: the etcd member's name, if it is not the region's.
     """
 
     region: str
@@ -27,6 +27,7 @@ class LabSite:
     peer: int
     peer_relay: int
     routes: tuple[int, ...]
+    member: str = ""
 
     def store(self, prefix: str = PREFIX) -> str:
         return f"etcd://{','.join(f'127.0.0.1:{port}' for port in self.routes)}/{prefix}"
@@ -60,11 +61,11 @@ def find_etcd() -> str | None:
 
 
 def member_arguments(site: LabSite, sites: tuple[LabSite, ...], data: Path) -> list[str]:
-    cluster = ",".join(f"{one.region}=http://127.0.0.1:{one.peer_relay}" for one in sites)
+    cluster = ",".join(f"{peer.member or peer.region}=http://127.0.0.1:{peer.peer_relay}" for peer in sites)
     return [
         *(
             "--name",
-            site.region,
+            site.member or site.region,
             "--data-dir",
             str(data),
             "--initial-cluster",

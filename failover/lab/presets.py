@@ -1,5 +1,6 @@
 """Ready-made labs for scenarios: three regions with a cluster each, or five clusters in three regions."""
 
+from dataclasses import replace
 from typing import Any
 
 from failover.lab.etcd import ports_needed, sites_of
@@ -77,6 +78,10 @@ def make_lab(preset: str = "three-regions", **changes: Any) -> Lab:
         ),
     )
     witnesses = tuple(cluster.name for cluster in clusters if cluster.region in regions[serving_regions:])
+    if witnesses and sites:
+        # `status` recognises a lost witness by its etcd member, which `failover install` names after the cluster.
+        names = {cluster.region: cluster.name for cluster in clusters}
+        sites = tuple(replace(site, member=names[site.region]) for site in sites)
     share = REPLICAS_PER_CLUSTER * (len(clusters) - len(witnesses))
     rows = changes.pop("applications", [["shop", 3, share], ["ledger", 1, share]])
     applications = tuple(

@@ -71,3 +71,10 @@ def test_the_screen_says_once_why_a_member_does_not_serve_and_only_json_has_grpc
     assert "getsockopt" not in "".join(screen(status))
     show(status, render.Format.JSON)
     assert "getsockopt" in capsys.readouterr().out
+
+
+def test_the_missing_endpoint_of_a_witness_is_not_shown_as_a_fault() -> None:
+    status = without_member(controller="stands by", api_error="")
+    status["clusters"][2]["sentence"] = "has no `endpoint`"
+    shown = "\n".join(screen(status, columns=400, wide=True))
+    assert ("witness: it serves no clients" in shown, "has no `endpoint`" in shown) == (True, False), shown

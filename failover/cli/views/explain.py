@@ -10,7 +10,14 @@ from failover.cli.views.ages import age, with_age
 from failover.cli.views.journal_text import overriding, workload
 from failover.cli.views.loads import ASSUMED_HINT, present_load_lines
 from failover.cli.views.status_entries import cause_entries
-from failover.cli.views.status_tables import cordons_of, replicas, stale_warning, verdict_word
+from failover.cli.views.status_tables import (
+    WITNESS_NOTE,
+    cordons_of,
+    is_unprobed_witness,
+    replicas,
+    stale_warning,
+    verdict_word,
+)
 from failover.execution.guards.rules import unexplained_overrides
 from failover.model.checks import ServiceState
 from failover.model.reasons import if_rebuilt
@@ -230,7 +237,7 @@ def _show_cluster(status: Status, item: ClusterRow) -> None:
     place = f"{item['provider']} / {item['region']} / {item['datacenter']}"
     word = with_age(status, item["verdict"])
     render.line(f"{item['name']} ({place}): {render.paint(word, verdict_word(item['verdict']).colour)}")
-    render.paragraph(item["sentence"], indent="  ")
+    render.paragraph(WITNESS_NOTE if is_unprobed_witness(item) else item["sentence"], indent="  ")
     for signal in item["signals"]:
         _show_votes(signal)
     if item["replicas_ready"] is not None:
@@ -299,6 +306,8 @@ def _show_votes(signal: Row) -> None:
 
 def _what_would_change(item: ClusterRow) -> str:
     verdict = item["verdict"]
+    if is_unprobed_witness(item):
+        return "nothing, because a witness has no endpoint to probe"
     if verdict == "HEALTHY":
         quorum = item["signals"][0]["quorum"] if item["signals"] else "a quorum of"
         voters, see = ("1 vantage", "sees") if quorum == 1 else (f"{quorum} vantages", "see")

@@ -291,6 +291,14 @@ def _cluster_ready(status: Status, item: ClusterRow) -> str:
     return f"{word}, {age(item['inventory_at'])} ago" if old else word
 
 
+WITNESS_NOTE = "witness: it serves no clients, so it needs no verdict"
+
+
+def is_unprobed_witness(cluster: ClusterRow) -> bool:
+    """Whether the cluster is a witness without an endpoint. Its verdict is always UNKNOWN, which is no fault."""
+    return bool(cluster.get("witness")) and not reachable(cluster)
+
+
 def _cluster_notes(status: Status, item: ClusterRow, moved: OutagePlace | None) -> list[str]:
     """Return the notes for a cluster's row. `moved`: the cluster's outage, if its applications have been moved away."""
     found = [describe_outage_end(moved, clock.now())] if moved else []
@@ -299,9 +307,11 @@ def _cluster_notes(status: Status, item: ClusterRow, moved: OutagePlace | None) 
         found.append(
             f"flapped: gets no replicas until {item['hold_down_until'][11:19]} UTC or `failover ack {item['name']}`"
         )
-    if not reachable(item):
-        found.append("witness" if item.get("witness") else "no endpoint")
-    if item["verdict"] != "HEALTHY":
+    if is_unprobed_witness(item):
+        found.append(WITNESS_NOTE)
+    elif not reachable(item):
+        found.append("no endpoint")
+    if item["verdict"] != "HEALTHY" and not is_unprobed_witness(item):
         found.append(item["sentence"])
     if item["inventory_error"]:
         found.append(without_name(item["inventory_error"], item["name"]))
