@@ -122,6 +122,7 @@ LABS = (
     "lab/test_stale_writer.py",
     "lab/test_steered_lab.py",
     "lab/test_trouble.py",
+    "lab/test_two_regions.py::test_a_running_lab",
     "notifiers/test_lab.py",
     "promises/test_live.py",
     "real/",
