@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=failover.schema.json
 #
 # All clusters, how clients and the controller reach them, and the vantages that probe them.
-# `failover validate` checks all files of this directory, and tells what the timings mean in seconds. Every field: docs/reference/policy.md.
+# `failover validate` checks all files of this directory, and tells what the timings mean in seconds. Every field: docs/reference/policy/fleet.md.
 apiVersion: failover/v1alpha1
 kind: Fleet
 metadata:

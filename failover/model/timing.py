@@ -9,7 +9,7 @@ from failover.model.objective import Objective
 
 
 class Profile(StrEnum):
-    """Named sets of timings; `docs/reference/policy.md` lists them."""
+    """Named sets of timings; `docs/reference/policy/fleet.md` lists them."""
 
     BALANCED = "balanced"
     FAST = "fast"

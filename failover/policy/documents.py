@@ -1,4 +1,4 @@
-"""The documents of a policy directory. Field descriptions become the JSON Schema and docs/reference/policy.md."""
+"""The documents of a policy directory. Field descriptions become the JSON Schema and docs/reference/policy/."""
 
 from typing import Annotated, Any, Literal
 

@@ -6,6 +6,7 @@ A page marks each table with `<!-- generated: NAME -->` and `<!-- end -->`. Ever
 import re
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from failover.execution.guards.rules import RULES, RuleStrictness
@@ -14,6 +15,7 @@ from failover.lab.simulation.judge.rules import RULES as JUDGES_RULES
 from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES, VOLUME_ORACLES
 from failover.lab.simulation.scenario_file import known_scripts
 from failover.model.records import CAPABILITIES, ZoneCapabilities
+from failover.policy.documents import KINDS
 from tests.project.command_tables import command_tables, shared_options
 from tests.project.openapi import openapi_text
 from tests.project.policy_tables import field_tables
@@ -79,17 +81,7 @@ def _at_most(most: int, able: ZoneCapabilities) -> str:
 
 
 TABLES: dict[str, Callable[[], str]] = {
-    "Fleet": lambda: field_tables("Fleet"),
-    "Cluster": lambda: field_tables("Cluster"),
-    "DNSZone": lambda: field_tables("DNSZone"),
-    "Application": lambda: field_tables("Application"),
-    "Guards": lambda: field_tables("Guards"),
-    "Database": lambda: field_tables("Database"),
-    "Schedule": lambda: field_tables("Schedule"),
-    "User": lambda: field_tables("User"),
-    "Issuer": lambda: field_tables("Issuer"),
-    "Drill": lambda: field_tables("Drill"),
-    "Notifier": lambda: field_tables("Notifier"),
+    **{kind: partial(field_tables, kind) for kind in KINDS},
     "rules": rules_table,
     "shared-options": shared_options,
     "most-used": lambda: command_tables("Most used"),

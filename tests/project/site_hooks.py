@@ -32,7 +32,7 @@ def on_config(config: MkDocsConfig) -> None:
     config.nav = [{"Overview": "README.md"}, {"Contents": INDEX}]
     for section in re.split(r"^## ", (root / INDEX).read_text(), flags=re.MULTILINE)[1:]:
         entries = []
-        for title, target in re.findall(r"^\* \[(.+?)\]\(([^)#:]+)[)#]", section, re.MULTILINE):
+        for title, target in re.findall(r"^ *\* \[(.+?)\]\(([^)#:]+)[)#]", section, re.MULTILINE):
             name = os.path.relpath(place_in_site(root / "docs" / target), root)
             if name not in listed:
                 listed.add(name)

@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from failover.policy import load
+from failover.policy.documents import KINDS
 from tests.project.generated_docs import DOCS, TABLES, filled
-from tests.project.policy_tables import SCHEMA
+from tests.project.policy_tables import SCHEMA, USUAL, kind_of, page_of, spec_of, title
 
 PAGES = sorted(DOCS.rglob("*.md"))
 POLICIES = DOCS.parent / "policies"
@@ -55,6 +56,26 @@ def test_every_policy_field_has_a_description() -> None:
         and not (name.endswith("Document") and shared <= set(schema["properties"]))
     ]
     assert missing == []
+
+
+def test_every_policy_field_is_on_the_page_of_its_kind() -> None:
+    """As a row of its object's table, or among the fields that this object shares with another."""
+    documents = {"Metadata", *(document.__name__ for document in KINDS.values())}
+    for name in SCHEMA.keys() - documents:
+        kind = kind_of(name)
+        page = (DOCS / "reference/policy" / page_of(kind)).read_text()
+        headings = ("Usual fields", "Other fields") if name == spec_of(kind) else (title(name),)
+        text = "".join(page.split(f"\n## {heading}\n")[1].split("\n## ")[0] for heading in headings)
+        listed = " ".join(re.findall(r"^(?:\| `\w+`|It also has .*)", text, re.MULTILINE))
+        assert sorted(re.findall(r"`(\w+)`", listed)) == sorted(SCHEMA[name]["properties"]), name
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_kind_has_an_anchor_in_the_index_and_begins_with_what_it_requires(kind: str) -> None:
+    assert kind.lower() in anchors_of(DOCS / "reference/policy.md")
+    before_tables = (DOCS / "reference/policy" / page_of(kind)).read_text().partition("<!-- generated")[0]
+    assert f"\nkind: {kind}\n" in before_tables
+    assert set(SCHEMA[spec_of(kind)].get("required", ())) <= set(USUAL[spec_of(kind)].split())
 
 
 def test_every_invariant_that_is_cited_is_defined() -> None:

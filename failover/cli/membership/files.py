@@ -18,7 +18,7 @@ from failover.kube.joining.owner import EXTENSIONS
 from failover.model.errors import PolicyError
 from failover.policy.yaml_writer import block_yaml, read_to_rewrite
 
-HEADER = "# Written by `failover join`. Change what you like; every field: docs/reference/policy.md\n"
+HEADER = "# Written by `failover join`. Change what you like; every field: docs/reference/policy/cluster.md\n"
 ASSUMED = "assumedFree"
 
 

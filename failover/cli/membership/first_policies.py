@@ -44,7 +44,7 @@ from failover.policy import load
 from failover.policy.yaml_writer import flow_yaml
 
 FLEET = (
-    "# Written by `failover init`. Every field: docs/reference/policy.md\n"
+    "# Written by `failover init`. Every field: docs/reference/policy/fleet.md\n"
     "apiVersion: failover/v1alpha1\n"
     "kind: Fleet\n"
     "metadata:\n"
@@ -151,7 +151,7 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
     except TargetError as error:
         sentence = (
             f"the clusters have joined, but no Application file was generated: {error}; "
-            "to write one by hand, see docs/reference/policy.md"
+            "to write one by hand, see docs/reference/policy/application.md"
         )
         raise Stop(exit_codes.ERROR, sentence) from None
     clusters = {str(one.name): one for one in load(folder).policy.fleet.clusters}
