@@ -45,10 +45,12 @@ class DrillSpec(Document):
     )
     how: Literal["plan", "application", "region", "traffic", "standby"] = Field(
         description="What the drill does. `plan` changes nothing: it plans for the loss, and runs live checks of "
-        "permissions, credentials and standbys. `application` moves the listed `applications` away and back. "
+        "permissions, credentials and standby controllers. "
+        "`application` moves the listed `applications` away and back. "
         "`region` drains the failure domain, waits, and fails back. `traffic` moves only traffic away and "
         "back, and keeps the replicas running, like `drain --keep-running`. `standby` starts one replica of "
-        "each workload in the domain's standbys, checks the application there and stops it; no traffic moves."
+        "each workload in the domain's standby clusters, checks the application there and stops it; "
+        "no traffic moves."
     )
     applications: list[Name] = Field(
         [],
@@ -65,7 +67,7 @@ class DrillSpec(Document):
     hold: Duration = Field(
         600.0,
         description="How long the drill keeps the failure domain drained before it fails back. "
-        "With `how: standby`: how long the standby may take to become ready and pass its check.",
+        "With `how: standby`: how long the standby cluster may take to become ready and pass its check.",
     )
     stop_at: Percent = Field(
         f"{STOP_AT:g}%",

@@ -102,14 +102,15 @@ class StepDocument(Document):
     )
     on_failure: Literal["stop", "continue"] = Field(
         "stop",
-        description="`stop` holds the application and pages. `continue` goes on, and the run ends as `partial`.",
+        description="`stop` halts the move and pages. `continue` goes on, and the run ends as `partial`.",
     )
     always: bool = Field(
         False,
         description="A cleanup, with `at: after`. It also runs after a failure or an abort, once any step has begun.",
     )
     rehearse: bool = Field(
-        False, description="A standby drill runs this Job in the standby, with `FAILOVER_REHEARSAL=true`."
+        False,
+        description="A standby drill runs this Job in the standby cluster, with `FAILOVER_REHEARSAL=true`.",
     )
     discards_data: bool = Field(
         False,
