@@ -1,6 +1,7 @@
 """The command line as Markdown: every command with its options, from the typer application."""
 
-from collections import Counter
+import re
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from enum import Enum
 from pathlib import Path
@@ -10,31 +11,60 @@ from tests.promises.doors import command_line
 
 SHARED_FROM = 5
 """An option that so many commands have, with the same meaning, is described once for all of them."""
+LINKED_FROM = 7
+"""A description of fewer words is repeated, because a link to it would be no shorter."""
+ELSEWHERE = {"simulate": "[Simulation](../development/simulation.md#options) lists its options."}
+"""Commands for developers, whose options are on another page."""
 
 
 def shared_options() -> str:
     """One table of the options that many commands have."""
-    return _table(option for option in _shared().values())
+    rows = [f"| {_names(option)} | {_meaning(option)} |" for option in _shared().values()]
+    return "\n".join(["| option | meaning |", "|---|---|", *rows])
 
 
 def command_tables(panel: str) -> str:
-    """The commands of a panel of `failover --help`, each with the options that are its own."""
-    shared = _shared()
+    """The commands of a panel of `failover --help`. Only the first of them that has an option describes it."""
+    described_by: dict[str, str] = {}
     parts = []
     for words, command in _commands(command_line(), ()):
         if words[0] not in _panel(panel):
             continue
-        arguments = " ".join(_argument(item) for item in command.params if not _is_option(item))
-        options = [item for item in command.params if _is_option(item)]
-        own = [item for item in options if _key(item) not in shared]
-        common = ", ".join(f"`{max(item.opts, key=len)}`" for item in options if _key(item) in shared)
-        told = " ".join((command.help or "").split())
-        parts.append(f"### `failover {' '.join(words)}{' ' if arguments else ''}{arguments}`\n\n{told}")
-        if own:
-            parts.append(_table(own))
-        if common:
-            parts.append(f"This command accepts these [shared options](#shared-options): {common}.")
-    return "\n\n".join(parts)
+        name = " ".join(words)
+        arguments = [_argument(parameter) for parameter in command.params if not _is_option(parameter)]
+        heading = " ".join(["failover", name, *arguments])
+        link = f"[`{name}`](#{re.sub(r'[^a-z -]', '', heading.lower()).replace(' ', '-')})"
+        options = ELSEWHERE.get(name) or _option_list(command, link, described_by)
+        parts += [f"### `{heading}`", " ".join((command.help or "").split()), options]
+    return "\n\n".join(filter(None, parts))
+
+
+def options_of(name: str) -> str:
+    """All options of a command in `ELSEWHERE`, for its own page."""
+    return "\n".join(map(_bullet, filter(_is_option, command_line().commands[name].params)))
+
+
+def _option_list(command: Any, link: str, described_by: dict[str, str]) -> str:
+    """A command's options. `described_by` gains its `link` for each option that it is the first to describe."""
+    shared = _shared()
+    lines, common, borrowed = [], [], defaultdict(list)
+    for option in filter(_is_option, command.params):
+        flag, line = f"`{_key(option)[0]}`", _bullet(option)
+        is_short = len(_meaning(option).split()) < LINKED_FROM
+        if _key(option) in shared:
+            common.append(flag)
+        elif is_short or described_by.setdefault(line, link) == link:
+            lines.append(line)
+        else:
+            borrowed[described_by[line]].append(flag)
+    lines += [f"* {', '.join(flags)}: as for {other}." for other, flags in borrowed.items()]
+    if common:
+        lines.append(f"* [Shared](#shared-options): {', '.join(common)}.")
+    return "\n".join(lines)
+
+
+def _bullet(option: Any) -> str:
+    return f"* {_names(option)}: {_meaning(option)}".removesuffix(": ")
 
 
 def _panel(name: str) -> list[str]:
@@ -67,12 +97,8 @@ def _key(option: Any) -> tuple[str, str]:
 
 def _argument(argument: Any) -> str:
     name = str(argument.metavar or argument.name.upper())
+    name = name.strip("[]")
     return (name if argument.required else f"[{name}]") + ("..." if argument.nargs == -1 else "")
-
-
-def _table(options: Any) -> str:
-    rows = [f"| {_names(item)} | {_meaning(item)} |" for item in options]
-    return "\n".join(["| option | meaning |", "|---|---|", *rows])
 
 
 def _names(option: Any) -> str:

@@ -5,6 +5,7 @@ A page marks each table with `<!-- generated: NAME -->` and `<!-- end -->`. Ever
 
 import re
 import sys
+from collections import defaultdict
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -16,30 +17,40 @@ from failover.lab.simulation.oracles import DATABASE_ORACLES, ORACLES, VOLUME_OR
 from failover.lab.simulation.scenario_file import known_scripts
 from failover.model.records import CAPABILITIES, ZoneCapabilities
 from failover.policy.documents import KINDS
-from tests.project.command_tables import command_tables, shared_options
+from tests.project.command_tables import command_tables, options_of, shared_options
 from tests.project.openapi import openapi_text
 from tests.project.policy_tables import field_tables
 from tests.simulation.mutants.catalog import ADAPTIVE_MUTANTS, MUTANTS
 
 DOCS = Path(__file__).parents[2] / "docs"
-OVERRIDES = {
-    RuleStrictness.FIRM: "no",
-    RuleStrictness.BY_NAME: "yes",
-    RuleStrictness.AUTOMATION: "binds automation only",
+RULE_HEADINGS = {
+    RuleStrictness.BY_NAME: "Rules that you can override",
+    RuleStrictness.AUTOMATION: "Rules that bind only automation",
+    RuleStrictness.FIRM: "Rules that nobody can override",
 }
 
 
-def rules_table() -> str:
-    """Every safety rule, in the order of the code's table."""
-    rows = [
-        "| rule | what holds because of it | invariant | can a person override it? |",
-        "|---|---|---|---|",
-    ]
+def rules_tables() -> str:
+    """Every safety rule, grouped by whom it binds."""
+    lines = []
+    for firmness, heading in RULE_HEADINGS.items():
+        lines += ["", f"## {heading}", "", "| rule | what it ensures |", "|---|---|"]
+        lines += [
+            f"| `{rule.code}` | {rule.about[:1].upper()}{rule.about[1:]} |"
+            for rule in RULES.values()
+            if rule.firmness is firmness
+        ]
+    return "\n".join(lines)
+
+
+def enforcement_table() -> str:
+    """The safety rules that enforce each invariant."""
+    codes = defaultdict(list)
     for rule in RULES.values():
-        sentence = rule.about[:1].upper() + rule.about[1:]
-        number = rule.invariant if rule.invariant.startswith("I") else ""
-        rows.append(f"| `{rule.code}` | {sentence} | {number} | {OVERRIDES[rule.firmness]} |")
-    return "\n".join(rows)
+        if rule.invariant.startswith("I"):
+            codes[int(rule.invariant[1:])].append(f"`{rule.code}`")
+    rows = [f"| {', '.join(codes[number])} | I{number} |" for number in sorted(codes)]
+    return "\n".join(["| rules | invariant |", "|---|---|", *rows])
 
 
 def providers_table() -> str:
@@ -82,7 +93,8 @@ def _at_most(most: int, able: ZoneCapabilities) -> str:
 
 TABLES: dict[str, Callable[[], str]] = {
     **{kind: partial(field_tables, kind) for kind in KINDS},
-    "rules": rules_table,
+    "rules": rules_tables,
+    "enforcement": enforcement_table,
     "shared-options": shared_options,
     "most-used": lambda: command_tables("Most used"),
     "try": lambda: command_tables("Try and rehearse"),
@@ -91,6 +103,7 @@ TABLES: dict[str, Callable[[], str]] = {
     "move": lambda: command_tables("Move"),
     "hold-back": lambda: command_tables("Hold back and release"),
     "set-up": lambda: command_tables("Set up and run"),
+    "simulate-options": lambda: options_of("simulate"),
     "providers": providers_table,
     "simulation": simulation_table,
 }
