@@ -22,6 +22,7 @@ RUN_ELSEWHERE = {
         "failover report --fleet",
         "failover report --fleet --since 2026-07-01 --until 2026-10-01 -o html > q3.html",
     ),
+    "tests/lab/test_two_regions.py starts such a lab.": ("failover lab up --regions 2 --drill",),
     "It needs notifiers. tests/notifiers/test_lab.py types it.": ("failover notify test",),
     "It never ends. tests/dashboard runs it.": ("failover dashboard --state /var/lib/failover",),
     "It needs a state directory of its own. tests/remote/test_pushing.py runs it.": (
@@ -47,7 +48,8 @@ RUN_ELSEWHERE = {
         "failover install --renew",
         "failover install east west central --image registry.example/failover:0.5.0",
         "failover init east west --fleet prod --example web",
-        "failover join east west --endpoint service/ingress-nginx/ingress-nginx-controller",
+        "failover init east west --fleet prod",
+        "failover drill run first",
         "failover join central --witness",
         "failover join east west central --endpoint service/ingress-nginx/ingress-nginx-controller",
     ),

@@ -36,6 +36,9 @@ def parse_arguments() -> argparse.Namespace:
     up.add_argument(
         "--bare", action="store_true", help="only clusters and DNS: no application, failover or clients"
     )
+    up.add_argument(
+        "--two-regions", action="store_true", help="the shop and its clients in east and west, and no failover"
+    )
     up.add_argument("--profile", choices=("balanced", "fast"), default="balanced")
     up.add_argument("--ttl", type=int, default=10, metavar="SECONDS")
     commands.add_parser("down", help="end the fleet; its logs stay until the next `up`")
@@ -59,7 +62,9 @@ def bring_up(rig: Rig, arguments: argparse.Namespace) -> None:
     try:
         print("Starting three clusters.", flush=True)
         rig.start(HOURS)
-        if not arguments.bare:
+        if arguments.two_regions:
+            Fleet(rig, ttl_s=arguments.ttl, witness="central").serve_clients()
+        elif not arguments.bare:
             print("Installing the shop and failover.", flush=True)
             Fleet(rig, profile=arguments.profile, ttl_s=arguments.ttl).set_up()
             print(f"Clients are requesting https://{SHOP}.")
