@@ -37,7 +37,9 @@ def parse_arguments() -> argparse.Namespace:
         "--bare", action="store_true", help="only clusters and DNS: no application, failover or clients"
     )
     up.add_argument(
-        "--two-regions", action="store_true", help="the shop and its clients in east and west, and no failover"
+        "--two-regions",
+        action="store_true",
+        help="the shop and its clients in east and west, and no failover",
     )
     up.add_argument("--profile", choices=("balanced", "fast"), default="balanced")
     up.add_argument("--ttl", type=int, default=10, metavar="SECONDS")

@@ -15,7 +15,7 @@ from tests.e2e import policies
 from tests.e2e.rig.addresses import NAME_SERVER, ZONE
 from tests.e2e.rig.images import IMAGE
 from tests.e2e.rig.region import INGRESS_SERVICE
-from tests.e2e.rig.rig import REGIONS, Notification, Rig, running_rig
+from tests.e2e.rig.rig import Notification, Rig, running_rig
 from tests.e2e.rig.waiting import Found, RigError, until
 from tests.e2e.traffic import Traffic
 

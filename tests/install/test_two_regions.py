@@ -32,9 +32,9 @@ def blocks(language: str) -> list[str]:
 def write_files(fleet: Fleet) -> None:
     """Step 3 with the rig's addresses. The shop's certificate comes from a private CA."""
     (documents,) = blocks("yaml")
-    fleet.laptop.write(
-        "policies/drill.yaml", documents.replace("example.com", ZONE).replace("192.0.2.53", NAME_SERVER)
-    )
+    for example, real in (("example.com", ZONE), ("192.0.2.53", NAME_SERVER), ("us-east", "east")):
+        documents = documents.replace(example, real)
+    fleet.laptop.write("policies/drill.yaml", documents)
     fleet.laptop.write("policies/tsig.key", (fleet.rig.hub / "tsig.key").read_text(), 0o600)
     probe = policies.spec_of(fleet.rig, "shop")["probe"]
     policies.change_spec(fleet.rig, "shop", probe={**probe, "caFile": "../shop-ca.pem"})

@@ -56,7 +56,8 @@ def choose_images(layout: Layout, given: tuple[str, ...], record: Record | None)
     if not (common := common or usual) and (lacking := [one.name for one in layout.sites if one not in own]):
         raise Stop(
             exit_codes.USAGE,
-            f"--image is needed{f' for {lacking[0]}' if own else ''}: `make image` builds one, which you push to a registry that the clusters reach",
+            f"--image is needed{f' for {lacking[0]}' if own else ''}: name the release's published image, or build "
+            "one with `make image` and push it to a registry that the clusters reach",
         )
     return {
         site: {"image": own.get(site, common), "ownImage": own.get(site, common) != common}
