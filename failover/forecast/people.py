@@ -103,14 +103,21 @@ def _unnoticed(run: LossDryRun, policy: Policy, application: Application) -> Ite
     remaining = {entry.region for entry in fleet.clusters if entry.name not in run.lost}
     controllers = [vantage for vantage in fleet.vantages if vantage.controller]
     gone = [one for one in controllers if one.region in fleet.regions() and one.region not in remaining]
+    silent = [
+        vantage.name
+        for vantage in controllers
+        if vantage not in gone and vantage.name in run.snapshot.judgement.silent_vantages
+    ]
     if gone and len(gone) == len(controllers):
         sentence = "every controller would be lost too, so run the command on a machine with the policy and its credentials"
         yield WaitForPerson(code="no-controller", cause=WhyWaiting.RULE, sentence=sentence)
-    elif 2 * len(gone) > len(controllers):
+    elif gone and 2 * (len(gone) + len(silent)) > len(controllers):
+        already = f" while controller {join_abbreviated(silent)} is silent" if silent else ""
         yield WaitForPerson(
             code="no-controller",
             cause=WhyWaiting.RULE,
-            sentence=f"{len(gone)} of {len(controllers)} controllers would be lost too, and their store has no quorum then",
+            sentence=f"{len(gone)} of {len(controllers)} controllers would be lost too{already}, "
+            "and their store has no quorum then",
             commands=("failover store detach",),
         )
     elif undetected := sorted(run.undetected.intersection(application.clusters)):

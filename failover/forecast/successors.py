@@ -28,6 +28,7 @@ def takeover_obstacles(
     if (
         leader is None
         or leader.region not in gone
+        or not left  # no cluster could take over, whoever led
         or sum(one.controller for one in policy.fleet.vantages) < 2
     ):
         return

@@ -74,11 +74,13 @@ def _etcd_member_condition(status: Status, member: EtcdMemberRow, sentence: str)
                 Rank.VERDICT,
                 f"the etcd witness cluster {name} in region {cluster['region']} is unreachable",
             )
+            risk = ""
             if not _can_lose_another(status["members"]):
                 summary += ", so losing another etcd member would prevent failover"
+                risk = ", so nothing would fail over if another region were lost"
             sentence = (
                 f"The API server, the controller and the etcd member in witness cluster {name} do not "
-                "answer. Bring that cluster back. If it is lost for good, join another cluster as the "
+                f"answer{risk}. Bring that cluster back. If it is lost for good, join another cluster as the "
                 f"witness. Then run `failover install --replace {name}` with the kubeconfig contexts of "
                 "the new witness and the two remaining clusters."
             )

@@ -39,7 +39,8 @@ def told(status: Row) -> tuple[str, Condition]:
 
 
 def test_the_first_line_names_a_lost_witness_and_its_cost() -> None:
-    headline, _ = told(without_member(controller="silent", api_error="refused"))
+    headline, condition = told(without_member(controller="silent", api_error="refused"))
+    assert "nothing would fail over" in condition.sentence
     assert re.match(r"[\w ]*witness .*west-1 in region west is unreachable.*prevent failover", headline)
 
 

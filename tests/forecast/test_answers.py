@@ -160,6 +160,20 @@ def test_the_only_controller_cannot_answer_the_loss_of_its_region() -> None:
     assert forecast(world, domain("east"))[0].answer is ForecastAnswer.AUTOMATIC
 
 
+def test_a_loss_beside_a_silent_controller_ends_the_quorum() -> None:
+    world = shop()
+    world.vantages = tuple(
+        VantageEntry(name=VantageName(name), region=name, controller=True) for name in THREE
+    )
+    snapshot = world.snapshot
+    judgement = replace(snapshot.judgement, silent_vantages=(VantageName("north"),))
+    result = survivability(replace(snapshot, judgement=judgement), world.policy, [domain("west")])
+    (answer,) = result.outcomes[0].forecasts
+    assert "while controller north is silent" in answer.why
+    assert answer.commands[0] == "failover store detach"
+    assert "quorum" not in forecast(world)[0].why
+
+
 def test_a_single_writer_moves_by_command_unless_its_data_stays_behind() -> None:
     world = with_ledger()
     answer, _ = forecast(world)

@@ -1,6 +1,6 @@
 """Records what a quiet lab never stores: journals and documents of simulated troubles, played by the release's own code.
 
-    cd CHECKOUT && PYTHONPATH=$PWD:HERE/tests python -m promises.record_troubles HERE/tests/promises/NAME
+    cd CHECKOUT && PYTHONPATH=$PWD:HERE/tests python -m promises.record_troubles HERE/tests/promises/NAME [SEED …]
 
 Writes `entries.jsonl` and `documents.jsonl`, the fewest that show every key and every word of the stored values, and
 `troubled.db`, the whole journal of the one world in which most went wrong.
@@ -62,7 +62,7 @@ def trouble(texts: Iterable[str]) -> int:
     return 100 * len(ends & {"partial", "failed"}) + 10 * len(ends) + len({event["kind"] for event in events})
 
 
-def main(release: Path) -> None:
+def main(release: Path, seeds: Iterable[int]) -> None:
     play = doors.inside("play", "lab.simulation.player", "lab.simulation.play")
     disk_type = doors.inside("StoreDisk", "lab.fakes.store", "lab.twins.store")
     text_of = doors.inside("canonical_json", "model.codec")
@@ -79,7 +79,7 @@ def main(release: Path) -> None:
                 documents[kind].add(text)
 
     disk_type.written = remembered
-    for seed in SEEDS:
+    for seed in seeds:
         disks.clear()
         play(seed)
         for disk in disks.values():
@@ -128,4 +128,4 @@ if __name__ == "__main__":
     recorded = Path(sys.argv[1]).resolve()
     if (recorded / "entries.jsonl").exists():
         raise SystemExit(f"{recorded} has its troubles: what a release stored is never recorded anew")
-    main(recorded)
+    main(recorded, [int(seed) for seed in sys.argv[2:]] or SEEDS)

@@ -45,7 +45,7 @@ def _show(look: Row, *, wide: bool) -> None:
     _show_findings("Not known:", look["unknown"])
     render.line()
     render.paragraph(
-        "Next, `failover init --dry-run` with the same contexts lists what it would create in them."
+        "Next, `failover init --dry-run` with the contexts that run applications lists what it would create in them."
     )
 
 
