@@ -11,7 +11,9 @@ from tests.paging.stories import a_told_fleet
 PROMISES = Path(__file__).parents[1] / "promises"
 
 
-@pytest.mark.parametrize(("release", "pages"), [("0.3.0", 2), ("before-incidents", 2), ("0.4.0", 1)])
+@pytest.mark.parametrize(
+    ("release", "pages"), [("0.3.0", 2), ("before-incidents", 2), ("0.4.0", 1), ("0.5.0", 1)]
+)
 def test_an_incident_takes_over_the_open_pages(release: str, pages: int) -> None:
     text = (PROMISES / release / "outbox.json").read_text()
     keys = {("pager", f"failover/test/{one['topic']['key']}") for one in json.loads(text)["threads"]}

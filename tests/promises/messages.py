@@ -63,8 +63,8 @@ async def send(port: int, raw: bytes) -> Message:
     return Message.of(head + body)
 
 
-LEFT_OUT = ("record_zones", "adopt", "patience_s", "weights")
-"""Keys that a plan has only where they say more than nothing."""
+LEFT_OUT = ("record_zones", "adopt", "patience_s", "weights", ".own", ".certificate_only")
+"""Keys that a plan or a probe has only where they say more than nothing."""
 
 
 class OldController:

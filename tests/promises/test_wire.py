@@ -59,7 +59,8 @@ def test_an_old_vantage_is_understood_and_understands(place: tuple[Path, Path, P
                 if then.status == 200:
                     assert not unlike(then.data, now.data, exactly=True), name
                 if "observations" in request.body.decode():
-                    assert now.data["taken"] == len(request.data["observations"])
+                    lists = (request.data.get(key, ()) for key in ("observations", "checks", "by_name"))
+                    assert now.data["taken"] == sum(map(len, lists))
 
     asyncio.run(story())
 
@@ -155,7 +156,9 @@ def test_an_old_controller_understands_a_vantage_and_heartbeats(release: Path, t
         async with await asyncio.start_server(old.serve, "127.0.0.1", 0, ssl=server) as listener:
             port = listener.sockets[0].getsockname()[1]
             listed = old.recorded["get-v1-vantage-probes-200"][1].data
-            for item in (*listed["definitions"], *listed["references"]):
+            listed.pop("by_name", None)  # these would ask the lab's resolver
+            checks = [check["shared"] for check in listed.get("checks", ())]
+            for item in (*listed["definitions"], *listed["references"], *checks):
                 item |= {"address": "127.0.0.1", "port": port}  # it probes nothing but this test
             old.answer("get-v1-vantage-probes-200", listed)
             started = [
@@ -185,7 +188,14 @@ def test_an_old_controller_understands_a_vantage_and_heartbeats(release: Path, t
         for header in ("Authorization", "X-Failover-Vantage", "X-Failover-Cluster"):
             assert (f"{header}: " in request.head) == (f"{header}: " in then.head), f"{name}: {header}"
         if request.body:
-            assert not unlike(then.data, request.data, exactly=True), name
+            # A report leaves out these two lists while they are empty.
+            empty = {"checks", "by_name"} - request.data.keys()
+            recorded = {key: value for key, value in then.data.items() if key not in empty}
+            # A check's result is an observation too, so the release reads its keys in both lists.
+            known = {
+                f".observations[].{key} is new" for check in then.data.get("checks", ()) for key in check
+            }
+            assert set(unlike(recorded, request.data, exactly=True)) <= known, name
 
 
 ASKED = {
@@ -224,7 +234,9 @@ def test_an_old_controller_understands_commands_and_its_answers_are_shown(releas
     for name, request in old.asked:
         if request.body:
             missing = unlike(old.recorded[name][0].data, request.data)
-            assert set(missing) <= {".reason is gone"}, f"{name}: {missing}"
+            # The recorded request may come from `drain`, which has more options than `plan`.
+            optional = {f".{key} is gone" for key in ("reason", "cluster", "previous", "strict")}
+            assert set(missing) <= optional, f"{name}: {missing}"
 
 
 def test_commands_end_with_the_same_exit_codes(release: Path) -> None:
