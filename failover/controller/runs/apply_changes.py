@@ -17,7 +17,7 @@ from failover.execution.guards.evidence import evidence_for
 from failover.execution.guards.guard_context import NO_READINESS, ReadinessSnapshot
 from failover.execution.guards.permits import CHECKED_RULES, DATABASE_ROLE_RULES, HALTING_RULES, grant
 from failover.execution.guards.rules import refuse
-from failover.execution.runs.step_gate import may_begin
+from failover.execution.runs.step_gate import is_stopping, may_begin
 from failover.execution.runs.step_machine import back_off
 from failover.model.changes import (
     Change,
@@ -134,7 +134,7 @@ async def apply_changes(
                 _reserve_rate(permits, intent)
                 situation = situation.with_change_sent(change.target)
                 context.blocked_steps.remove(run.id, step)
-            elif answer.code in HALTING_RULES:
+            elif _halts(context.runs.get(run.id, run), answer):
                 await halt(context, run, answer)
                 return {}
             else:
@@ -294,6 +294,11 @@ def _describe_before(intent: Intent) -> str:
             return ""
         case _:
             assert_never(change)
+
+
+def _halts(run: Run, refusal: Refusal) -> bool:
+    """An aborted run whose source has recovered would stay halted for good, so only its step is refused."""
+    return refusal.code in HALTING_RULES and not (refusal.code == "still-serving" and is_stopping(run))
 
 
 async def halt(context: Context, run: Run, refusal: Refusal) -> None:
