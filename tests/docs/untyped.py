@@ -151,7 +151,6 @@ RUN_IN_ANOTHER_FORM = {
     "It starts a lab. tests/docs/test_pages_about_databases.py starts the same.": (
         "failover lab up --database",
     ),
-    "It starts a lab. tests/federation/test_session.py plays the same session.": ("make federation",),
     "It rewrites tracked files. `make check` runs both generators with --check.": ("make schema",),
     "It repeats a part of `make test`.": ('make test PYTEST_ARGS="tests/health"',),
     "It writes into the corpus. tests/cli/test_simulate.py runs it with another file.": (

@@ -32,6 +32,7 @@ def blocks(language: str) -> list[str]:
 def write_files(fleet: Fleet) -> None:
     """Step 3 with the rig's addresses. The shop's certificate comes from a private CA."""
     (documents,) = blocks("yaml")
+    documents = documents.replace(", {address: 192.0.2.54}", "")  # the rig has one name server
     for example, real in (("example.com", ZONE), ("192.0.2.53", NAME_SERVER), ("us-east", "east")):
         documents = documents.replace(example, real)
     fleet.laptop.write("policies/drill.yaml", documents)
