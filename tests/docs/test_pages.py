@@ -166,6 +166,7 @@ def test_first_look(reader: Reader) -> None:
     contexts = {"east west central": "north-1 south-1 west-1"}
     shows = {"failover assess east west central": r"(?s)Read 3 of 3 clusters.*If region/north is lost.*shop"}
     reader.follow("docs/guides/first-look.md", names=contexts, shows=shows)
+    reader.follow("docs/two-regions.md", names=contexts, shows=shows, again=False)
 
 
 def test_planned_drain(reader: Reader) -> None:

@@ -22,7 +22,10 @@ RUN_ELSEWHERE = {
         "failover report --fleet",
         "failover report --fleet --since 2026-07-01 --until 2026-10-01 -o html > q3.html",
     ),
-    "tests/lab/test_two_regions.py starts such a lab.": ("failover lab up --regions 2 --drill",),
+    "tests/lab/test_two_regions.py starts such a lab.": (
+        "failover lab up --regions 2",
+        "failover lab up --regions 2 --drill",
+    ),
     "It needs notifiers. tests/notifiers/test_lab.py types it.": ("failover notify test",),
     "It never ends. tests/dashboard runs it.": ("failover dashboard --state /var/lib/failover",),
     "It needs a state directory of its own. tests/remote/test_pushing.py runs it.": (
