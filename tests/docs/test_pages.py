@@ -247,8 +247,8 @@ def test_steps(reader: Reader) -> None:
 
 
 def test_volumes(reader: Reader) -> None:
-    """The lab has no volume, and so no run to report. tests/recipes has both."""
-    reader.follow("runbooks/volumes.md", without=("failover report RUN",))
+    """The lab has no volume, and so no run to report or abort. tests/recipes reports one, and tests/volumes aborts one."""
+    reader.follow("runbooks/volumes.md", without=("failover report RUN", "failover abort RUN"))
 
 
 def test_placement(reader: Reader) -> None:
