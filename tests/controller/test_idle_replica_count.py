@@ -21,6 +21,7 @@ from failover.kube.workloads.scaled_objects import (
 from failover.lab.virtual import run_virtual
 from failover.model.guard_settings import AddReplicas
 from failover.model.ids import ClusterName
+from failover.model.journal import RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Mode, WorkloadRef
 from failover.model.values import replace
@@ -201,6 +202,26 @@ def test_an_activation_that_a_person_forced_stays_and_a_drain_pauses_it(tmp_path
             assert web.clusters[NORTH].get("scaledobjects")["metadata"]["annotations"][PAUSED_REPLICAS] == "0"
             await web.fail_back()
             assert (web.specs("deployments")[0], forcing(web)) == (3, [{FORCE_ACTIVATION: "true"}] * 3)
+
+    run_virtual(story())
+
+
+def test_a_failover_goes_on_if_keda_sees_the_annotation_only_at_its_next_poll(tmp_path: Path) -> None:
+    async def story() -> None:
+        async with serving(tmp_path) as web:
+            south = web.clusters[SOUTH]
+            south.obeys_forcing = False
+            web.fleet.kill_cluster(NORTH)
+            await web.fleet.clock.sleep(30)
+            request = {"actor": "ada@desk", "verb": "start", "kind": "evacuation", "domain": "region/north"}
+            await web.controller.command(request)
+            await web.fleet.clock.sleep(30)
+            assert web.specs("deployments")[1] == 0
+            south.obeys_forcing = True
+            await load_in(web)
+            assert web.specs("deployments")[1] == 3
+            runs = web.controller.context.runs.values()
+            assert [run.state for run in runs if run.plan.run_kind is RunKind.EVACUATION] == [RunState.DONE]
 
     run_virtual(story())
 

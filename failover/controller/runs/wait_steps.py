@@ -23,6 +23,7 @@ from failover.execution.runs.external_changes import find_revert
 from failover.execution.runs.step_gate import wait_began
 from failover.execution.runs.step_machine import Observe
 from failover.model.ids import ClusterName, RunId
+from failover.model.inventory import Activation, WorkloadState
 from failover.model.journal import Run, StepDone, StepFailed
 from failover.model.objects import Progress, object_of
 from failover.model.plan import RunKind
@@ -55,6 +56,8 @@ REFRESH_S = 4.0
 """How long an unchanged workload is not read again."""
 STOPPED_S = 1.0
 """Replaces `REFRESH_S` for a workload that must stop: older API servers report no change for terminating pods."""
+KEDA_POLL_S = 40.0
+"""How long KEDA may take to obey a forced activation: its default polling interval of 30 s, and a margin."""
 
 Ended = StepDone | StepFailed
 
@@ -281,6 +284,8 @@ class WaitingSteps:
         for step in _last_scales(run, cluster, ref):
             landed = now.mono - (now.wall - run.steps[step.id].since).total_seconds()
             state = self._reader.latest(cluster, ref, since_mono=max(since, landed))
+            if state is not None and _keda_will_restart(state) and now.mono - landed < KEDA_POLL_S:
+                continue
             other = find_revert(step, state) if state is not None and step.after > step.before else None
             if other is not None:
                 sentence = f"{other.manager} set {other.what} in {cluster} back to {other.value}, undoing this run's change to {step.after}"
@@ -310,6 +315,12 @@ class WaitingSteps:
         return StepFailed(
             step=step.id, refusal=Refusal(code=code, sentence=f"{sentence} after {waited:.0f} s")
         )
+
+
+def _keda_will_restart(state: WorkloadState) -> bool:
+    """A poll that began before the activation was forced idles the workload once more. The next poll starts it again."""
+    scaler = state.autoscaler
+    return scaler is not None and scaler.activation is Activation.FORCED and not scaler.activation_obstacle
 
 
 def _workloads_to_read(actions: Sequence[Observe]) -> dict[ClusterName, dict[WorkloadRef, None]]:
