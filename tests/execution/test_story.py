@@ -14,8 +14,10 @@ from failover.execution.runs.step_machine import describe_failed_steps
 from failover.execution.runs.story import RunStory
 from failover.model.changes import EffectResult
 from failover.model.codec import to_plain
+from failover.model.ids import ApplicationName
 from failover.model.journal import EffectRecorded, Entry, RunClosed, RunState, StepFailed
 from failover.model.reasons import Refusal
+from failover.model.steps import Phase
 from tests.execution.test_report_of_a_run import OPENED, READY, RECORDS, SCALES, events, intended
 from tests.execution.worlds import journal
 
@@ -64,6 +66,13 @@ def test_only_the_replicas_that_a_run_added_are_told() -> None:
     assert "added" not in " ".join(told(unchanged))
     stopped = told([*events()[:4], RunClosed(state=RunState.ABORTED, sentence="")])
     assert stopped[1:] == ["shop: 3 replicas added in south-1", "the evacuation of north has stopped"]
+
+
+def test_shed_replicas_are_told_as_those_of_their_owner() -> None:
+    shed = replace(SCALES[0], phase=Phase.SHED, owner=ApplicationName("thumbnails"), before=4, after=1)
+    steps = tuple(shed if step.id == shed.id else step for step in OPENED.plan.steps)
+    lines = told([replace(OPENED, plan=replace(OPENED.plan, steps=steps)), *events()[1:]])
+    assert lines[1:3] == ["thumbnails: 3 replicas removed in south-1", "shop: 3 replicas added in west-1"]
 
 
 def test_an_error_of_several_steps_is_shown_once(capsys: pytest.CaptureFixture[str]) -> None:

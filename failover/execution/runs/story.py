@@ -114,7 +114,7 @@ class RunStory:
     def _step_done(self, run: _RunSoFar, event: StepDone) -> str:
         match step := run.plan.by_id.get(event.step):
             case ScaleStep():
-                group = run.scales[step.application, step.phase]
+                group = run.scales[_scaled_application(step), step.phase]
                 return (
                     _replica_changes(run, group)
                     if all(one.id in run.ended for one in reversed(group))
@@ -152,12 +152,17 @@ class RunStory:
         return join_abbreviated(sorted({self._cluster_at.get(one, one) for one in addresses}), 3)
 
 
+def _scaled_application(step: ScaleStep) -> str:
+    """Whose replicas change. Shed ones belong to another application than the step."""
+    return step.owner or step.application
+
+
 def _scale_groups(plan: Plan) -> dict[tuple[str, str], list[ScaleStep]]:
     """The scale steps, by application and phase."""
     groups: dict[tuple[str, str], list[ScaleStep]] = {}
     for one in plan.steps:
         if isinstance(one, ScaleStep):
-            groups.setdefault((one.application, one.phase), []).append(one)
+            groups.setdefault((_scaled_application(one), one.phase), []).append(one)
     return groups
 
 
@@ -174,7 +179,7 @@ def _replica_changes(run: _RunSoFar, group: list[ScaleStep]) -> str:
                 parts.append(
                     f"{count} {verb} in {join_abbreviated(sorted({one.cluster for one in some}), 3)}"
                 )
-    return f"{made[0].application}: {'; '.join(parts)}" if parts else ""
+    return f"{_scaled_application(made[0])}: {'; '.join(parts)}" if parts else ""
 
 
 def _verified(verification: Verification | None) -> str:

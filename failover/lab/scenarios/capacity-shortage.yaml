@@ -2,7 +2,7 @@ story: A region fails, and the others lack the capacity for all replicas. The th
 victim: north
 lab:
   nodes: 1
-  node: {cpu: "32", memory: 128Gi, pods: "20"}
+  node: {cpu: "32", memory: 128Gi, pods: "18"}
   applications:
     - [shop, 1, 24, auto, {policy: {tier: 1, onShortage: shed, load: {utilisation: 100}, survives: region}}]
     - [thumbnails, 1, 24, auto, {policy: {tier: 9, onShortage: partial}}]
@@ -10,7 +10,7 @@ steps:
   - wait-healthy
   - fault: {kind: region, target: north}
   - wait-run: {state: done, within: 120}
-  - wait-placed: {shop: {rest: 24}, thumbnails: {rest: 14}, within: 120}
+  - wait-placed: {shop: {rest: 24}, thumbnails: {rest: 12}, within: 120}
   - wait-verdict: {cluster: north-1, verdict: DOWN, within: 120}
   - clear: {kind: region, target: north}
   - wait-verdict: {cluster: north-1, verdict: HEALTHY, within: 120}
@@ -19,6 +19,6 @@ steps:
   - wait-placed: {thumbnails: {rest: 24}, within: 120}
 expect:
   verdict: DOWN
-  runs: 2
+  runs: 3 # the evacuation, a sync that returns what was shed for the fleet's headroom, and the failback
   state: done
   home: true
