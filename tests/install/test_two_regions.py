@@ -9,7 +9,7 @@ import pytest
 
 from tests.docs.pages import ROOT
 from tests.e2e import policies
-from tests.e2e.fleet import REPLICAS, Fleet
+from tests.e2e.fleet import CONNECTION_DRAIN_S, REPLICAS, Fleet
 from tests.e2e.rig.addresses import NAME_SERVER, ZONE
 from tests.e2e.rig.rig import running_rig
 from tests.install.installation import PATIENTLY, Installation
@@ -39,6 +39,8 @@ def write_files(fleet: Fleet) -> None:
     fleet.laptop.write("policies/tsig.key", (fleet.rig.hub / "tsig.key").read_text(), 0o600)
     probe = policies.spec_of(fleet.rig, "shop")["probe"]
     policies.change_spec(fleet.rig, "shop", probe={**probe, "caFile": "../shop-ca.pem"})
+    # Step 5 asks for this if clients keep connections open. The rig's Traefik limits their age.
+    policies.change_spec(fleet.rig, "shop", connectionDrain=f"{CONNECTION_DRAIN_S}s")
 
 
 def test_the_page_leads_to_a_passed_drill(fleet: Fleet) -> None:
