@@ -5,8 +5,9 @@ python=$1 layout=$2 image=$3
 for program in mmdebstrap umoci; do
   command -v $program >/dev/null || { echo "$program is missing: apt-get install mmdebstrap umoci" >&2; exit 1; }
 done
-"$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed (set PYTHON=...)" >&2; exit 1; }
-"$python" -c 'import ensurepip, venv' 2>/dev/null || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
+command -v micromamba >/dev/null || { echo "micromamba is missing. It fetches the image's Python from conda-forge." >&2; exit 1; }
+"$python" -c 'import sys; sys.exit(sys.version_info < (3, 15))' || { echo "Python 3.15 or newer is needed (set PYTHON=...)" >&2; exit 1; }
+"$python" -c 'import ensurepip, venv' 2>/dev/null || { echo "$python lacks the module venv: install your system's package for it" >&2; exit 1; }
 name=${image##*/} tag=latest
 [[ $name == *:* ]] && tag=${name##*:}
 [[ ! -e $layout || -e $layout/oci-layout ]] || { echo "$layout exists, and is no OCI layout" >&2; exit 1; }

@@ -14,7 +14,7 @@ data:
   NAMESPACE: wiki
   CLAIMS: wiki        # separated by spaces; they must exist in both clusters
   KEEP: 72h           # longer than any outage: Velero deletes a backup of this age, even the last one
-  HELPER_IMAGE: python:3.11-slim
+  HELPER_IMAGE: python:3.15-slim
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -63,7 +63,7 @@ spec:
           securityContext: {runAsUser: 65534}
           containers:
             - name: job
-              image: python:3.11-slim
+              image: python:3.15-slim
               command: [python3, /recipe/jobs.py, scheduled]
               env: [{name: CLUSTER, valueFrom: {configMapKeyRef: {name: recipe, key: CLUSTER}}}]
               envFrom: [{configMapRef: {name: settings}}]
@@ -86,7 +86,7 @@ spec:
           securityContext: {runAsUser: 65534}
           containers:
             - name: job
-              image: python:3.11-slim
+              image: python:3.15-slim
               command: [python3, /recipe/jobs.py, report]
               env: [{name: CLUSTER, valueFrom: {configMapKeyRef: {name: recipe, key: CLUSTER}}}]
               envFrom: [{configMapRef: {name: settings}}]
@@ -109,7 +109,7 @@ spec:
           securityContext: {runAsUser: 65534}
           containers:
             - name: job
-              image: python:3.11-slim
+              image: python:3.15-slim
               command: [python3, /recipe/jobs.py, backup]
               env: [{name: CLUSTER, valueFrom: {configMapKeyRef: {name: recipe, key: CLUSTER}}}]
               envFrom: [{configMapRef: {name: settings}}]
@@ -132,7 +132,7 @@ spec:
           securityContext: {runAsUser: 65534}
           containers:
             - name: job
-              image: python:3.11-slim
+              image: python:3.15-slim
               command: [python3, /recipe/jobs.py, restore]
               env: [{name: CLUSTER, valueFrom: {configMapKeyRef: {name: recipe, key: CLUSTER}}}]
               envFrom: [{configMapRef: {name: settings}}]

@@ -20,7 +20,7 @@ NAMESPACE = "wiki-recovery"
 VELERO_IMAGE, PLUGIN_IMAGE, PYTHON_IMAGE = (
     "velero/velero:1",
     "velero/velero-plugin-for-aws:1",
-    "python:3.11-slim",
+    "python:3.15-slim",
 )
 RECIPE_STORE = "https://s3.example.test"
 CLAIM = """

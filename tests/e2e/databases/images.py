@@ -10,7 +10,7 @@ from hashlib import sha256
 from pathlib import Path
 
 from tests.e2e.rig import programs
-from tests.e2e.rig.images import publish_layout, run_builder
+from tests.e2e.rig.images import DEBIAN_PYTHON, publish_layout, run_builder
 from tests.e2e.rig.waiting import RigError
 from tests.servers.cloudnative_pg import build
 from tests.servers.install import install_packages
@@ -48,9 +48,9 @@ def _build() -> None:
     shutil.rmtree(FOLDER, ignore_errors=True)
     FOLDER.mkdir()
     options = ["--quiet", "--no-deps", "--require-hashes", "--target", str(PACKAGES), "-r", str(REQUIREMENTS)]
-    run_builder([sys.executable, "-m", "pip", "install", *options])
+    run_builder([sys.executable, "-m", "pip", "--python", DEBIAN_PYTHON, "install", *options])
     for script in filter(Path.is_file, PACKAGES.glob("bin/*")):
-        script.write_text("#!/usr/bin/python3\n" + script.read_text().partition("\n")[2])
+        script.write_text(f"#!{DEBIAN_PYTHON}\n" + script.read_text().partition("\n")[2])
     run_builder(["chmod", "-R", "a+rX", str(FOLDER)])
     with tempfile.TemporaryDirectory(dir=FOLDER) as folder:
         work, architecture = Path(folder), {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]

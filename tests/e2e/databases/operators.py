@@ -28,7 +28,7 @@ def start_object_store(rig: Rig) -> None:
         return rig.laptop.attempt("python3 -", given=request).returncode == 0
 
     if not has_bucket():
-        server = f"env PYTHONPATH={images.PACKAGES} python3 -m moto.server -H {HUB} -p 9100"
+        server = f"env PYTHONPATH={images.PACKAGES} {images.DEBIAN_PYTHON} -m moto.server -H {HUB} -p 9100"
         rig.laptop.type("sh", given=f"setsid {server} </dev/null >object-store.log 2>&1 &")
         until("the object store", has_bucket, every_s=2)
 

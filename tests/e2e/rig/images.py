@@ -25,6 +25,8 @@ EARLIER_COMMIT, EARLIER_IMAGE = "68fb9d71", "registry.example/failover:earlier"
 """The oldest release whose installation has to be upgraded."""
 SEGMENTS_COMMIT, SUSPENSIONS_COMMIT = "3699d073", "cd893bb3"
 """The last commits of the releases 0.3.0 and 0.4.0."""
+DEBIAN_PYTHON = "/usr/bin/python3"
+"""Python 3.11, which the images of earlier releases and of the databases contain."""
 EARLIER_ETCD_IMAGE = "etcd-development/etcd:v3.6.8"
 WHEEL_SOURCES = ("failover", "pyproject.toml", "README.md", "LICENSE")
 IMAGE_SOURCES = ("failover", "pyproject.toml", "constraints.txt", "deploy/image")
@@ -121,7 +123,7 @@ def earlier_checkout(commit: str = EARLIER_COMMIT) -> Path:
             new.mkdir()
             run_builder(["git", "archive", f"--output={new}/files.tar", commit])
             run_builder(["tar", "-xf", "files.tar"], new)
-            run_builder(["deploy/image/build.sh", sys.executable, "build/image", EARLIER_IMAGE], new)
+            run_builder(["deploy/image/build.sh", DEBIAN_PYTHON, "build/image", EARLIER_IMAGE], new)
             publish_layout(new, folder)
     return folder
 

@@ -1,6 +1,6 @@
 module failover.invalid/tests/servers/argo_rollouts
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/antonmedv/expr v1.15.5

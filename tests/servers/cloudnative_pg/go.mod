@@ -1,6 +1,6 @@
 module failover.invalid/tests/servers/cloudnative_pg
 
-go 1.26.4
+go 1.27.0
 
 tool github.com/cloudnative-pg/cloudnative-pg/cmd/manager
 

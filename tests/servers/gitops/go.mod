@@ -1,6 +1,6 @@
 module failover.invalid/tests/servers/gitops
 
-go 1.26.3
+go 1.27.0
 
 tool (
 	github.com/fluxcd/kustomize-controller

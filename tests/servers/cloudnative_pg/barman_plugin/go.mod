@@ -1,6 +1,6 @@
 module failover.invalid/tests/servers/cloudnative_pg/barman_plugin
 
-go 1.26.4
+go 1.27.0
 
 tool github.com/cloudnative-pg/plugin-barman-cloud/cmd/manager
 

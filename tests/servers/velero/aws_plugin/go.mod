@@ -1,6 +1,6 @@
 module failover.invalid/tests/servers/velero/aws_plugin
 
-go 1.25.7
+go 1.27.0
 
 tool (
 	github.com/vmware-tanzu/velero-plugin-for-aws/hack/cp-plugin
