@@ -1,8 +1,9 @@
 # The same content as `make image`, for a container engine: docker build --platform linux/amd64 -f Containerfile .
 # Name the platform of your nodes. The default is that of the building machine.
 FROM debian:bookworm-slim AS build
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates mmdebstrap python3-venv \
- && python3 -m venv /pip && /pip/bin/pip install --upgrade pip
+COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates mmdebstrap \
+ && micromamba create --yes --prefix /pip --override-channels --channel conda-forge python=3.15 pip
 WORKDIR /source
 COPY . .
 RUN deploy/image/rootfs.sh /pip/bin/python /rootfs && rm -rf /rootfs/dev/*

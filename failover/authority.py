@@ -49,7 +49,7 @@ def pem_of(certificates: Iterable[x509.Certificate]) -> bytes:
 def has_signed(authority: x509.Certificate, certificate: x509.Certificate) -> bool:
     try:
         certificate.verify_directly_issued_by(authority)
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         return False
     return True
 

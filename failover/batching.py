@@ -3,13 +3,9 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import nullcontext
-from typing import Generic, TypeVar
-
-Input = TypeVar("Input")
-Result = TypeVar("Result")
 
 
-class Batcher(Generic[Input, Result]):
+class Batcher[Input, Result]:
     """Collects concurrent `submit` calls into batches of at most `size_max`, and calls `handle` once for each batch.
 
     `handle` returns one result for each input. If it fails, its error is raised in every caller.

@@ -15,7 +15,7 @@ def fingerprint(paths: Iterable[Path]) -> Fingerprint:
     for path in paths:
         try:
             stat = path.stat()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
         found.append((str(path), stat.st_size, stat.st_ctime_ns))
     return tuple(found)

@@ -89,7 +89,7 @@ def _limit_resources(pid: int, timeout_s: float) -> None:
 
 
 def _collect_output(
-    process: "subprocess.Popen[bytes]",
+    process: subprocess.Popen[bytes],
     output: bytearray,
     complaint: bytearray,
     deadline: float,

@@ -6,10 +6,9 @@ import asyncio
 import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
 RESTART_FIRST_S, RESTART_MAX_S = 1.0, 30.0
-T = TypeVar("T")
 Report = Callable[[Exception], None]
 
 
@@ -35,7 +34,7 @@ async def cancel_and_wait(*tasks: asyncio.Future[Any] | None) -> None:
     await asyncio.gather(*started, return_exceptions=True)
 
 
-def start_thread(call: Callable[[], T]) -> "Future[T]":
+def start_thread[T](call: Callable[[], T]) -> Future[T]:
     """Runs a blocking call in a thread that does not keep the process from ending."""
     future: Future[T] = Future()
     future.set_running_or_notify_cancel()

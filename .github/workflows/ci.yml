@@ -33,6 +33,11 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: Install Python
+        run: |
+          micromamba create --yes --quiet --prefix /opt/python \
+            --override-channels --channel conda-forge "python=$(cat .python-version)"
+          echo /opt/python/bin >>"$GITHUB_PATH"
       - name: Keep the test servers between runs
         uses: actions/cache@v5
         with:
@@ -48,7 +53,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - run: make install
       - run: .venv/bin/failover --help
       - name: Test the client, without a lab or a server

@@ -36,6 +36,11 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: Install Python
+        run: |
+          micromamba create --yes --quiet --prefix /opt/python \
+            --override-channels --channel conda-forge "python=$(cat .python-version)"
+          echo /opt/python/bin >>"$GITHUB_PATH"
       - name: Keep the test servers between runs
         uses: actions/cache@v5
         with:

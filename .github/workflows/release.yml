@@ -18,7 +18,7 @@ jobs:
       - name: Install the build tools
         run: |
           apt-get update -q
-          apt-get install -y -q --no-install-recommends bzip2 ca-certificates git make python3-venv
+          apt-get install -y -q --no-install-recommends bzip2 ca-certificates git make
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
@@ -31,6 +31,11 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: Install Python
+        run: |
+          micromamba create --yes --quiet --prefix /opt/python \
+            --override-channels --channel conda-forge "python=$(cat .python-version)"
+          echo /opt/python/bin >>"$GITHUB_PATH"
       - name: Build the wheel
         run: |
           make install
@@ -64,10 +69,19 @@ jobs:
       - name: Install the build tools
         run: |
           apt-get update -q
-          apt-get install -y -q --no-install-recommends ca-certificates git make mmdebstrap python3-venv umoci
+          apt-get install -y -q --no-install-recommends bzip2 ca-certificates git make mmdebstrap umoci
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Install Python
+        run: |
+          micromamba create --yes --quiet --prefix /opt/python \
+            --override-channels --channel conda-forge "python=$(cat .python-version)"
+          echo /opt/python/bin >>"$GITHUB_PATH"
       - name: Build the image for the runner's architecture
         run: |
           version=${GITHUB_REF_NAME#v}

@@ -12,7 +12,7 @@ for folder in $tables; do
   $compile -b -o 2 "$PWD/$folder"
   find "$folder" -name '*.py' -delete
 done
-$compile "$PWD"
+$compile "$(dirname "$PWD")" # with the standard library
 
 echo failover:x:65532:65532::/var/lib/failover:/usr/bin/false >>/etc/passwd
 echo failover:x:65532: >>/etc/group

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Writes the image's files to TARGET, a folder or a .tar: Debian's essential packages, its Python, and failover with its
+# Writes the image's files to TARGET, a folder or a .tar: Debian's essential packages, conda-forge's Python, and failover with its
 # run-time packages as constraints.txt pins them, less the files that failover never loads. It fails unless check.py
 # passes inside the result. Run it in the checkout: rootfs.sh PYTHON_WITH_PIP TARGET
 set -euo pipefail
 python=$1 target=$2 here=$(dirname "$0")
+version=$(cat .python-version) prefix=/opt/python
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 chmod 755 "$work"
@@ -16,7 +17,7 @@ extras = [project["optional-dependencies"][name] for name in ("apprise", "azure"
 print(*project["dependencies"], *(one for extra in extras for one in extra), sep="\n")
 END
 install=("$python" -m pip install --quiet --no-compile --root-user-action ignore --target "$work/site")
-"${install[@]}" --python-version 3.11 --only-binary :all: --platform "manylinux_2_28_$(uname -m)" --platform "manylinux2014_$(uname -m)" \
+"${install[@]}" --python-version "$version" --only-binary :all: --platform "manylinux_2_28_$(uname -m)" --platform "manylinux2014_$(uname -m)" \
   --require-hashes --constraint constraints.txt --requirement "$work/requirements.txt"
 rm -rf "$work/site/bin"
 "${install[@]}" --no-deps --build-constraint constraints.txt . # only the files in failover/shipped/files.txt
@@ -26,13 +27,18 @@ printf '#!/usr/bin/python3\nfrom failover.cli.main import main\n\nmain()\n' >"$w
 chmod 755 "$work/failover"
 install -m 644 "$here/finish.sh" "$here/check.py" "$work"
 
+micromamba create --yes --quiet --no-rc --always-copy --prefix "$work/python" --relocate-prefix $prefix \
+  --override-channels --channel conda-forge "python=$version"
+"$here/prune-python.sh" "$work/python"
+
 # The hook merged-usr avoids the package usrmerge, which needs all of Perl. The check runs last, as the image's user.
-site=/usr/local/lib/python3.11/dist-packages
-mmdebstrap --quiet --variant=essential --include=python3,ca-certificates,libstdc++6 --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr \
+site=$prefix/lib/python$version/site-packages
+mmdebstrap --quiet --variant=essential --include=ca-certificates,netbase,libstdc++6 --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr \
   --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/info/*' \
   --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/*/copyright' \
   --dpkgopt='path-exclude=/usr/lib/*/gconv/*' --dpkgopt='path-exclude=/usr/share/zoneinfo/*' \
-  --customize-hook="mkdir -p \"\$1$site\"" --customize-hook="sync-in $work/site $site" \
+  --customize-hook="mkdir -p \"\$1$site\"" --customize-hook="sync-in $work/python $prefix" \
+  --customize-hook="sync-in $work/site $site" --customize-hook="ln -s $prefix/bin/python3 \"\$1/usr/bin/python3\"" \
   --customize-hook="copy-in $work/failover /usr/local/bin" \
   --customize-hook="copy-in $work/finish.sh $work/check.py /tmp" \
   --customize-hook="chroot \"\$1\" sh /tmp/finish.sh $site" \

@@ -68,7 +68,7 @@ def _complete(kinds: list[str], context: Any, parameter: Any, incomplete: str) -
         else:
             status = _read_status(context.params.get("state"))
             names = [name for kind in kinds for name in _FROM_STATUS[kind](status)]
-    except (OSError, subprocess.SubprocessError, ValueError, LookupError, TypeError):
+    except OSError, subprocess.SubprocessError, ValueError, LookupError, TypeError:
         return []
     if incomplete:  # `nor` becomes `north`, but an empty word lists each domain only once
         names += [name.partition("/")[2] for name in names if not name.startswith("vantage/")]

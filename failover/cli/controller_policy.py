@@ -120,7 +120,7 @@ async def await_stored_policy(
         elif seed is not None:
             try:
                 await store_policy(store, seed, "--seed-policies", source.validate, number=1)
-            except (Conflict, UsageError):
+            except Conflict, UsageError:
                 await asyncio.sleep(WAIT_EVERY_S)  # another controller seeds at this moment
         elif not source.revision and not source.has_folder:
             log(f"the store has no policy yet; waiting for `failover policy push DIRECTORY --state {state}`")

@@ -184,7 +184,7 @@ def _exit_with_the_volume(state: Path, around: ControllerHostSettings) -> None:
     threading.Thread(target=watch, name="volume", daemon=True).start()
 
 
-def _prepare_reattachment(state: Path, store: EtcdAddress | None) -> "Attachment | None":
+def _prepare_reattachment(state: Path, store: EtcdAddress | None) -> Attachment | None:
     """Prepare to reattach a detached store. None if the etcd address is unknown. Raises StoreError."""
     from failover.store.etcd.attaching import Attachment
 

@@ -42,7 +42,7 @@ class Place:
     state: Path
     policies: Path
     take_over: bool = False
-    remote: "ClientContext | None" = None
+    remote: ClientContext | None = None
     named: bool = False
 
     @property
@@ -55,7 +55,7 @@ class Place:
         """Whether the active policy comes from the store or a remote controller, rather than this folder."""
         return self.remote is not None or (self.state / CONFINEMENT_FILE).exists()
 
-    def reader(self, *, patient: bool = False) -> "StoreReader":
+    def reader(self, *, patient: bool = False) -> StoreReader:
         """Open the store for reading. `patient`: a remote reader waits for a new leader. Raises NoStore."""
         if self.remote is None:
             return open_reader(self.state)
@@ -87,7 +87,7 @@ def local_place(state: Path | None, policies: Path | None) -> Place:
     )
 
 
-def environment_context() -> "ClientContext | None":
+def environment_context() -> ClientContext | None:
     """Build a context from `CLIENT_VARIABLES`. Returns None if none is set, or if the user named a context. Raises Stop."""
     given = [name for name in CLIENT_VARIABLES if name in os.environ]
     if not given or os.environ.get(CONTEXT_VARIABLE):
@@ -103,7 +103,7 @@ def environment_context() -> "ClientContext | None":
     return context_from(os.environ)
 
 
-def chosen_context() -> "ClientContext | None":
+def chosen_context() -> ClientContext | None:
     """Return the selected client context, or None to work on local state. Raises Stop, LocalFault."""
     if (context := environment_context()) is not None:
         return context

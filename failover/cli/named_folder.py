@@ -48,7 +48,7 @@ def controller_reads_other_folder(place: Place) -> bool:
     return bool(folder) and Path(str(folder)).resolve() != place.policies.resolve()
 
 
-def differs_from_controller(place: Place, local: "LoadResult", *, manifests: bool = False) -> bool:
+def differs_from_controller(place: Place, local: LoadResult, *, manifests: bool = False) -> bool:
     """Whether the loaded folder's documents differ from the controller's, apart from comments and layout.
 
     `manifests`: also compare the rendered manifests, except those that teams push. Raises Stop, PolicyError.
@@ -86,6 +86,6 @@ def _why_unused(place: Place) -> str:
         if is_repository(place.policies):
             return "that folder holds only a team's application"
         return f"that folder cannot be used ({error.problems[0]})"
-    except (Stop, FailoverError, NoStore, OSError):
+    except Stop, FailoverError, NoStore, OSError:
         return "the two could not be compared"
     return "they differ, as `failover policy diff` shows" if differs else ""

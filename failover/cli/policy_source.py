@@ -34,12 +34,12 @@ class FetchedPolicy:
 
     revision: int
     takes_pushes: bool
-    bundle: "Bundle"
+    bundle: Bundle
     key: bytes
-    teams: "tuple[TeamPush, ...]" = ()
+    teams: tuple[TeamPush, ...] = ()
 
     @property
-    def with_teams(self) -> "Bundle":
+    def with_teams(self) -> Bundle:
         """The fleet-wide bundle plus the applications that teams have pushed: the complete policy that the controller follows."""
         return replace(self.bundle, teams=self.teams)
 
@@ -69,7 +69,7 @@ def fetch_policy(place: Place, revision: int = 0) -> FetchedPolicy:
     )
 
 
-def policy_of(place: Place) -> "LoadResult":
+def policy_of(place: Place) -> LoadResult:
     """Load the active policy. Raises PolicyError, Stop."""
     from failover.controller.policies.stored_policy import saved_confinement, stored_policy
     from failover.policy import load
@@ -83,7 +83,7 @@ def policy_of(place: Place) -> "LoadResult":
         return stored_policy(reader, confinement)
 
 
-def load_local_policy(place: Place, *, with_teams: bool = True, **options: Any) -> "LoadResult":
+def load_local_policy(place: Place, *, with_teams: bool = True, **options: Any) -> LoadResult:
     """Load and render the local policy folder, or the pushed policy if there is no folder. Raises PolicyError, Stop.
 
     An application without local manifests keeps the pushed ones. `with_teams` adds the teams' pushes. `options` go to
@@ -120,7 +120,7 @@ def load_local_policy(place: Place, *, with_teams: bool = True, **options: Any) 
     )
 
 
-def read_team_push(place: Place, path: Path) -> "TeamPush":
+def read_team_push(place: Place, path: Path) -> TeamPush:
     """Reads and renders a team's repository. Raises PolicyError, Refused, Stop."""
     from failover.kube.built_in_kinds import GeneratedModels
     from failover.policy.teams.repository import find_application, read_push
@@ -207,7 +207,7 @@ def secrets_for(
 
 
 def changed_applications(
-    result: "LoadResult", place: Place, held: FetchedPolicy, names: Sequence[str]
+    result: LoadResult, place: Place, held: FetchedPolicy, names: Sequence[str]
 ) -> list[str]:
     """Return the applications in `names` whose document or manifests differ from the controller's."""
     from failover.policy.bundle import bundle_of, documents_by_name, without_secret_digests

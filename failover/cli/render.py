@@ -52,7 +52,7 @@ class Coloured(str):
 
     colour: Colour
 
-    def __new__(cls, text: str, colour: Colour) -> "Coloured":
+    def __new__(cls, text: str, colour: Colour) -> Coloured:
         made = super().__new__(cls, text)
         made.colour = colour
         return made
@@ -92,7 +92,7 @@ def screen(stream: TextIO | None = None) -> Screen:
         if not stream.isatty():
             return Screen()
         size = os.get_terminal_size(stream.fileno())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return Screen()
     colours = not os.environ.get("NO_COLOR") and os.environ.get("TERM", "dumb") != "dumb"
     return Screen(columns=size.columns or None, rows=size.lines or None, colours=colours)

@@ -201,7 +201,7 @@ class StandaloneCommand:
         try:
             with open_reader(self._place.state) as reader:
                 return policy_from_status(reader.document(STATUS_KEY)), None
-        except (NoStore, ValueError, KeyError, TypeError):
+        except NoStore, ValueError, KeyError, TypeError:
             return policy_from_status(None), None  # there is no readable status
 
     async def _lead(self, controller: Controller) -> dict[str, Any]:

@@ -146,7 +146,7 @@ async def open_ports(
     return OpenPorts(ports=ports, prober=prober, databases=databases, metrics=metrics)
 
 
-def _api_servers(clusters: "dict[ClusterName, KubeCluster]") -> dict[ClusterName, ApiAddress]:
+def _api_servers(clusters: dict[ClusterName, KubeCluster]) -> dict[ClusterName, ApiAddress]:
     found = {}
     for name, cluster in clusters.items():
         where = cluster.api_server

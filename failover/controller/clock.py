@@ -2,7 +2,6 @@
 
 import asyncio
 import multiprocessing
-import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
@@ -41,8 +40,8 @@ class PoolCompute:
     """Runs a function in another process, so that probes and the lease do not wait for a big plan."""
 
     def __init__(self, workers: int = 1) -> None:
-        method = "forkserver" if "grpc" in sys.modules else None  # gRPC does not survive a fork
-        self._pool = ProcessPoolExecutor(max_workers=workers, mp_context=multiprocessing.get_context(method))
+        # gRPC does not survive a plain fork.
+        self._pool = ProcessPoolExecutor(workers, multiprocessing.get_context("forkserver"))
 
     async def run(self, function: Callable[..., T], *arguments: Any) -> T:
         loop = asyncio.get_running_loop()

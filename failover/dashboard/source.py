@@ -55,7 +55,7 @@ class StoreSource:
             {**self._last, "controller": "unknown"}, None, now, trouble=trouble, history=self._history
         )
 
-    def _highlighted_view(self, reader: "StoreReader", status: Status, now: float) -> RunView | None:
+    def _highlighted_view(self, reader: StoreReader, status: Status, now: float) -> RunView | None:
         """Returns the view of the highlighted run. None if the journal is unreadable, so that the status is still shown."""
         row = highlighted_run(status, now)
         try:
@@ -82,7 +82,7 @@ class StoreSource:
         except (NoStore, OSError) as error:
             return pages.trouble_page(str(error), depth=1)
 
-    def _view(self, reader: "StoreReader", name: str) -> RunView | None:
+    def _view(self, reader: StoreReader, name: str) -> RunView | None:
         """Decodes only the entries that are new: a large run has a hundred thousand."""
         known, view = self._runs.pop(name, ([], None))
         last = reader.entries(after=known[-1].sequence - 1, limit=1) if known else []

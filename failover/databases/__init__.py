@@ -30,7 +30,7 @@ class OpenDrivers:
         self.closed: dict[DatabaseName, str] = {}
         self._opened_for: dict[DatabaseName, Database] = {}
 
-    async def follow(self, policy: Policy, clusters: "Mapping[ClusterName, KubeCluster]") -> None:
+    async def follow(self, policy: Policy, clusters: Mapping[ClusterName, KubeCluster]) -> None:
         """Opens the drivers that the policy has gained or changed, and closes the others."""
         self.clusters.clear()
         self.clusters.update(clusters)

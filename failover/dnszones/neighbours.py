@@ -63,7 +63,7 @@ class ZonePolicyContext:
     """DNS names whose external-dns runs with `--policy=create-only`, and so reverts nothing."""
 
     @classmethod
-    def of(cls, policy: Policy, zone: ZoneName) -> "ZonePolicyContext":
+    def of(cls, policy: Policy, zone: ZoneName) -> ZonePolicyContext:
         clusters = {
             endpoint_key(value): str(entry.name) for entry in policy.fleet.clusters for value in entry.targets
         }

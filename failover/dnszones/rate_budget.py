@@ -66,7 +66,7 @@ class AccountBudget:
         self._level = min(self.left, 0.0)
 
 
-_BUDGETS: "WeakValueDictionary[tuple[str, ...], AccountBudget]" = WeakValueDictionary()
+_BUDGETS: WeakValueDictionary[tuple[str, ...], AccountBudget] = WeakValueDictionary()
 
 
 def budget_of(account: tuple[str, ...], *, rate: float, burst: float) -> AccountBudget:

@@ -106,7 +106,7 @@ def survivability(
     )
 
 
-def _blaming_checks(outcome: LossOutcome, if_passing: "Forecaster") -> LossOutcome:
+def _blaming_checks(outcome: LossOutcome, if_passing: Forecaster) -> LossOutcome:
     still_broken = if_passing.outcome(outcome.domains).broken if outcome.broken else ()
     return replace(outcome, broken_by_checks=tuple(one for one in outcome.broken if one not in still_broken))
 

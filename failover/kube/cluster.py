@@ -266,7 +266,7 @@ class KubeCluster:
             return state
         try:
             template = msgspec.convert(json.loads(body)["spec"]["template"], PodTemplate)
-        except (KeyError, TypeError, msgspec.MsgspecError):
+        except KeyError, TypeError, msgspec.MsgspecError:
             return state  # the dry run names the mistake
         return replace(
             state, scheduling=self._pools.for_new_workload(template, state.ref.namespace, wanted.requests)
@@ -422,7 +422,7 @@ class KubeCluster:
         try:
             item = await self._transport.get(object_path(change.workload))
             now = workload_state(change.workload, item, [])
-        except (TargetError, KeyError, ValueError, TypeError, AttributeError):
+        except TargetError, KeyError, ValueError, TypeError, AttributeError:
             return ""
         before = (change.before, seen.managers if seen is not None else ())
         return now.resource_version if (now.wanted, now.managers) == before else ""

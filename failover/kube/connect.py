@@ -31,8 +31,8 @@ class AccessWarning:
 
 
 def open_clusters(
-    policy: Policy, clock: Clock, already: Mapping[ClusterName, "KubeCluster"] | None = None
-) -> tuple[dict[ClusterName, "KubeCluster"], dict[ClusterName, str]]:
+    policy: Policy, clock: Clock, already: Mapping[ClusterName, KubeCluster] | None = None
+) -> tuple[dict[ClusterName, KubeCluster], dict[ClusterName, str]]:
     """Open clusters by name, and a sentence for each cluster whose access cannot be read. Sends nothing.
 
     `already`: open clusters. One is kept while its access is unchanged or cannot be read, so that a kubeconfig that is
@@ -66,7 +66,7 @@ def open_clusters(
 
 
 def access_warnings(
-    clusters: Mapping[ClusterName, "KubeCluster"], problems: Mapping[ClusterName, str], at: datetime
+    clusters: Mapping[ClusterName, KubeCluster], problems: Mapping[ClusterName, str], at: datetime
 ) -> Iterator[AccessWarning]:
     """Warnings about open clusters: an outdated kubeconfig still in use, credentials that expire soon, or one API server under two
     cluster names.
@@ -92,7 +92,7 @@ def access_warnings(
             )
 
 
-def _most_urgent_expiry(name: ClusterName, cluster: "KubeCluster", at: datetime) -> Iterator[AccessWarning]:
+def _most_urgent_expiry(name: ClusterName, cluster: KubeCluster, at: datetime) -> Iterator[AccessWarning]:
     """The most urgent expiry warning among the cluster's CA and the credentials in its kubeconfig."""
     from failover.kube.connection.certificates import authority_lifetime
     from failover.kube.connection.credentials import lifetimes

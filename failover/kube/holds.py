@@ -48,7 +48,7 @@ async def prove_holds(transport: Transport, clock: Clock) -> ReplicaHolds:
         await clock.sleep(pause_s)
         try:
             answer = await transport.send("PATCH", path, {}, content_type=MERGE)
-        except (NotFound, LocalFault, Rejected):
+        except NotFound, LocalFault, Rejected:
             return ReplicaHolds(ability=HoldAbility.BROKEN)
         versions.add(version_of(answer, transport.target))
         proof = str((answer["metadata"].get("annotations") or {}).get(PROOF_ANNOTATION, "")).split()

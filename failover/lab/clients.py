@@ -14,6 +14,7 @@ from typing import Any
 from failover.lab.processes import LabProcesses
 from failover.lab.topology import ZONE, ttl_s
 from failover.lab.truth import answers
+from failover.tls_trust import client_context
 
 REQUEST_EVERY_S = 0.05
 TIMEOUT_S = 2.0
@@ -54,7 +55,7 @@ class LabClients:
     def _request_until_stopped(self) -> None:
         lab, application = self._lab.lab, self._lab.lab.applications[0].name
         assert self._lab.certificates is not None
-        tls = ssl.create_default_context(cafile=self._lab.certificates.authority)
+        tls = client_context(cafile=str(self._lab.certificates.authority))
         clusters = {one.address: one for one in lab.clusters}
         addresses: tuple[str, ...] = ()
         expires, turns = 0.0, count()
@@ -79,7 +80,7 @@ def _is_served(host: str, address: str, port: int, tls: ssl.SSLContext) -> bool:
         )
         connection.request("GET", "/")
         return connection.getresponse().status == http.HTTPStatus.OK
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return False
     finally:
         connection.close()

@@ -47,7 +47,7 @@ second.
 class LaunchedProcess:
     """One process of a lab, with the methods of `subprocess.Popen` that the lab needs."""
 
-    def __init__(self, launcher: "Launcher", pid: int) -> None:
+    def __init__(self, launcher: Launcher, pid: int) -> None:
         self.pid = pid
         self._launcher = launcher
         self._ended: int | None = None

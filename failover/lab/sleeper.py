@@ -113,7 +113,7 @@ class PauseBeforeChange:
 
         zone.change = changing if threaded else changing_alone  # type: ignore[method-assign, assignment]
 
-    def _write_outcome(self, name: str, done: "asyncio.Task[None]", *, was_paused: bool) -> None:
+    def _write_outcome(self, name: str, done: asyncio.Task[None], *, was_paused: bool) -> None:
         """Write the outcome of a change that was paused to the file."""
         self._sent.discard(done)
         if not was_paused:

@@ -6,7 +6,6 @@ server. A fence is a TXT record that holds the current leader's number (`epoch`)
 
 import contextlib
 import json
-import ssl
 import threading
 import time
 import urllib.request
@@ -25,6 +24,7 @@ from failover.lab.providers.clouddns_routing import as_listed
 from failover.lab.refusals import refusals_in
 from failover.lab.sleeper import outcomes_in
 from failover.lab.topology import ZONE, workload_names
+from failover.tls_trust import client_context
 
 QUERY_EVERY_S = 0.1
 WEIGHTED_QUERIES = 60
@@ -63,7 +63,7 @@ def read_api(lab: LabProcesses, cluster: str, path: str) -> dict[str, Any] | Non
     one = next(item for item in lab.lab.clusters if item.name == cluster)
     assert lab.certificates is not None
     token = yaml.safe_load((lab.folder / "kubeconfig.yaml").read_text())["users"][0]["user"]["token"]
-    context = ssl.create_default_context(cafile=str(lab.certificates.authority))
+    context = client_context(cafile=str(lab.certificates.authority))
     request = urllib.request.Request(
         f"https://127.0.0.1:{one.api_port}{path}",
         headers={"Authorization": f"Bearer {token}"},
@@ -71,7 +71,7 @@ def read_api(lab: LabProcesses, cluster: str, path: str) -> dict[str, Any] | Non
     try:
         with urllib.request.urlopen(request, timeout=2.0, context=context) as response:  # noqa: S310
             found: dict[str, Any] = json.load(response)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return found
 

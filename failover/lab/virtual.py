@@ -42,7 +42,7 @@ class _Call(float):
     callback: Callable[..., object] | None
     arguments: tuple[Any, ...]
     context: Context
-    timer_of: "VirtualLoop | None"
+    timer_of: VirtualLoop | None
 
     def cancel(self) -> None:
         if self.callback is not None and self.timer_of is not None:
@@ -90,7 +90,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
     ) -> Any:
         return self.call_at(self.mono + delay, callback, *args, context=context)
 
-    def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> "asyncio.Future[T]":
+    def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
         """Run the function on the loop itself, because a thread would finish at an unpredictable moment."""
 
         async def call() -> T:
@@ -165,12 +165,12 @@ class VirtualClock:
             raise
 
 
-def _wake(sleeper: "asyncio.Future[None]") -> None:
+def _wake(sleeper: asyncio.Future[None]) -> None:
     if not sleeper.done():
         sleeper.set_result(None)
 
 
-def run_virtual(main: Coroutine[Any, Any, T]) -> T:
+def run_virtual[T](main: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine in virtual time, and return its result."""
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
         return runner.run(main)

@@ -9,7 +9,7 @@ A request with an unknown field is refused. Responses may gain fields.
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar, dataclass_transform
+from typing import Any, dataclass_transform
 
 from failover.model import api_answers
 from failover.model.api_answers import (
@@ -64,9 +64,6 @@ class Request:
 
     def __init__(self, **given: Any) -> None:
         vars(self).update(given)
-
-
-Q = TypeVar("Q", bound=Request)
 
 
 class Nothing(Request):
@@ -286,7 +283,7 @@ class Page(Request):
 
 
 @dataclass(frozen=True, slots=True)
-class Route(Generic[Q]):
+class Route[Q: Request]:
     """One API route: a read by GET, or a command by POST. `role`: the lowest role that may use the route.
 
     `changes`: requests need a request id. `leader`: only the leader answers. `fleet`: the route concerns the whole fleet, so a

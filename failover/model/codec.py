@@ -14,13 +14,12 @@ from datetime import UTC, datetime, timedelta
 from enum import Enum
 from functools import cache
 from operator import call
-from typing import Any, TypeVar, Union, cast, get_args, get_origin, get_type_hints
+from typing import Any, Union, cast, get_args, get_origin, get_type_hints
 
 from msgspec import Struct, structs
 
 from failover.model.values import replace
 
-T = TypeVar("T")
 SCALARS = frozenset((str, int, float, bool))
 """JSON holds these as they are."""
 
@@ -36,7 +35,7 @@ def later(default: Any, *, compare: bool = True) -> Any:
     return field(default=default, compare=compare, metadata={"later": True})
 
 
-def without_later_fields(value: T) -> T:
+def without_later_fields[T](value: T) -> T:
     """A dataclass with its `later` fields at their defaults, for a reader that refuses unknown fields."""
     known: Any = value
     return cast(
@@ -138,19 +137,19 @@ def digest(value: Any) -> str:
     return hashlib.sha256(canonical_json(value).encode()).hexdigest()
 
 
-def from_plain(target: type[T] | Any, data: Any, path: str = "$") -> T:
+def from_plain[T](target: type[T] | Any, data: Any, path: str = "$") -> T:
     """A value of type `target` from plain JSON data. Raises DecodeError with the path of the fault."""
     try:
         return _fast_decoder(cast(Any, target))(data)  # type: ignore[no-any-return]
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except ValueError, TypeError, KeyError, AttributeError:
         return _decode(target, data, path)  # type: ignore[no-any-return]
 
 
-def from_newer(target: type[T] | Any, data: Any) -> T:
+def from_newer[T](target: type[T] | Any, data: Any) -> T:
     """Like `from_plain`, but skips the fields that this release does not know."""
     try:
         found: T = _fast_decoder(cast(Any, target))(data)
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except ValueError, TypeError, KeyError, AttributeError:
         found = from_plain(target, _without_unknown_fields(target, data))
     return found
 
@@ -188,7 +187,9 @@ def _without_unknown_fields(target: Any, data: Any) -> Any:
         return _without_unknown_fields(fitting[0], data) if fitting else data
     if isinstance(data, list) and origin in (tuple, list, frozenset):
         each = arguments if origin is tuple and Ellipsis not in arguments else arguments[:1] * len(data)
-        return list(map(_without_unknown_fields, each, data)) if len(each) == len(data) else data
+        return (
+            list(map(_without_unknown_fields, each, data, strict=False)) if len(each) == len(data) else data
+        )
     if isinstance(data, dict) and origin is not None and issubclass(origin, Mapping):
         return {key: _without_unknown_fields(arguments[1], item) for key, item in data.items()}
     if isinstance(data, dict) and isinstance(target, type) and is_dataclass(target):
@@ -218,7 +219,7 @@ def _fast_decoder(target: Any) -> Callable[[Any], Any]:
     if origin is tuple:
         items = [_fast_decoder(one) for one in arguments]
         return lambda data: (
-            tuple(map(call, items, data))
+            tuple(map(call, items, data, strict=False))
             if type(data) is list and len(data) == len(items)
             else _decode(target, data, "")
         )

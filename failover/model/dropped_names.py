@@ -22,7 +22,7 @@ RELEASE_VERB = "dns-release"
 RELEASE_COMMAND = "failover dns release"
 
 
-def listed_names(policy: "Policy") -> dict[NameKey, ApplicationName]:
+def listed_names(policy: Policy) -> dict[NameKey, ApplicationName]:
     """Map each DNS name in the policy to its application."""
     return {
         (name.zone, absolute_name(name.name), name.record_type.value): application.name
@@ -31,7 +31,7 @@ def listed_names(policy: "Policy") -> dict[NameKey, ApplicationName]:
     }
 
 
-def dropped_names(policy: "Policy", owned: Iterable[OwnedName]) -> dict[NameKey, ApplicationName]:
+def dropped_names(policy: Policy, owned: Iterable[OwnedName]) -> dict[NameKey, ApplicationName]:
     """Return the managed DNS names that no application lists, sorted, each with an application that used to list it."""
     listed = listed_names(policy)
     found = sorted(((zone, name, kind), owner) for zone, owner, name, kind in owned)

@@ -6,11 +6,8 @@ Both live in the fence ConfigMap, whose main job is to lock out former leaders b
 
 import json
 from enum import StrEnum
-from typing import TypeVar
 
 from failover.model.codec import canonical_json, digest, from_newer, to_plain
-
-T = TypeVar("T")
 
 
 class CopyKey(StrEnum):
@@ -33,12 +30,12 @@ def encode_copy(copy: object) -> str:
     return canonical_json(plain | {"checksum": digest(plain)[:16]})
 
 
-def decoded_copy(target: type[T], text: str) -> T | None:
+def decoded_copy[T](target: type[T], text: str) -> T | None:
     """Decode a copy, skipping fields from later releases. Return None if the text is empty, damaged or edited."""
     try:
         plain = json.loads(text)
         if not isinstance(plain, dict) or plain.pop("checksum", None) != digest(plain)[:16]:
             return None
         return from_newer(target, plain)
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         return None

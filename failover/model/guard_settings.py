@@ -39,7 +39,7 @@ class GuardSettings:
     soak_s: float = later(60.0)
 
     @classmethod
-    def for_regions(cls, regions: int) -> "GuardSettings":
+    def for_regions(cls, regions: int) -> GuardSettings:
         """The defaults of a fleet with so many regions: automation never handles the loss of more than half of them."""
         half = regions // 2
         return cls(regions_at_once=max(1, half), per_hour=max(1, half), per_day=max(2, half))

@@ -47,7 +47,7 @@ class ReplicaHolds:
 NO_HOLDS = ReplicaHolds()
 
 
-def hold_name(ref: "WorkloadRef", autoscaler: str = "") -> str:
+def hold_name(ref: WorkloadRef, autoscaler: str = "") -> str:
     """The name of the hold on a workload or, given `Autoscaler.name`, on its autoscaler."""
     if not autoscaler:
         return f"{ref.api.plural}.{ref.api.group}/{ref.namespace}/{ref.name}"

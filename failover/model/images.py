@@ -41,7 +41,7 @@ class ContainerImage:
         tag, digest = self.tag and f":{self.tag}", self.digest and f"@{self.digest[:DIGEST_SHOWN]}"
         return f"{self.name}{tag}{digest}"
 
-    def differs_from(self, other: "ContainerImage") -> bool:
+    def differs_from(self, other: ContainerImage) -> bool:
         """Whether the two are known to be different releases. A tag alone cannot be compared with a digest alone."""
         if self.digest and other.digest:
             return self.digest != other.digest

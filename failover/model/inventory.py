@@ -232,7 +232,7 @@ class WorkloadState:
         """Whether the workload has replicas, or pods that have not terminated yet."""
         return bool(self.wanted or self.ready or self.pods or self.stopping)
 
-    def with_pods_of(self, before: "WorkloadState") -> "WorkloadState":
+    def with_pods_of(self, before: WorkloadState) -> WorkloadState:
         """Return this state, with missing facts about pods and Services filled in from the earlier state `before`."""
         state = self
         if self.exists and self.selected is None and before.selected is not None:
@@ -369,7 +369,7 @@ class ClusterInventory:
         """
         return not self.nodes and not self.nodes_total
 
-    def with_newer(self, states: Sequence[WorkloadState]) -> "ClusterInventory":
+    def with_newer(self, states: Sequence[WorkloadState]) -> ClusterInventory:
         """Return the inventory with newer states of its workloads.
 
         Newly ready replicas use up free capacity, unless they already had a node. Removed replicas free nothing until the next

@@ -68,7 +68,7 @@ class RunOpened:
     failed_at: datetime | None = None
     verdict_at: datetime | None = None
     citations: tuple[str, ...] = ()
-    carried: "Run | None" = later(None)
+    carried: Run | None = later(None)
     """Set if the run continues part of another one (see `RunNarrowed`): its state at that moment."""
 
 

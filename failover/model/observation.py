@@ -186,7 +186,7 @@ class ProbeDefinition:
         """The DNS name that a check or a request by name is about; "" for a probe."""
         return self.by_name.name if self.by_name else self.host if self.signal is Signal.CHECK else ""
 
-    def by_address(self) -> "tuple[ProbeDefinition, ...]":
+    def by_address(self) -> tuple[ProbeDefinition, ...]:
         """One definition for each address of the endpoint."""
         addresses = (self.address, *self.more_addresses)
         return tuple(replace(self, address=item, more_addresses=()) for item in addresses)
@@ -309,7 +309,7 @@ class Observation:
         age = max(0.0, seconds)
         return round(self.age_s + age, 4), round(self.started_age_s + age, 4)
 
-    def older_by(self, seconds: float) -> "Observation":
+    def older_by(self, seconds: float) -> Observation:
         age_s, started_age_s = self.ages_after(seconds)
         return replace(self, age_s=age_s, started_age_s=started_age_s)
 
@@ -352,7 +352,7 @@ class VantageReport:
     """The sums of bursts. In `checks`, an earlier release would count each as one request."""
     rechecks: tuple[Observation, ...] = later(())
 
-    def with_observations(self, observations: Sequence[Observation]) -> "VantageReport":
+    def with_observations(self, observations: Sequence[Observation]) -> VantageReport:
         """Return the report with these observations, each in the field for its kind."""
         found = defaultdict(list)
         for one in observations:

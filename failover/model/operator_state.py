@@ -43,11 +43,11 @@ class OperatorState:
     patience_from: datetime | None = None
     doubt_resolved_at: datetime | None = later(None)
 
-    def with_cordon(self, cordon: Cordon) -> "OperatorState":
+    def with_cordon(self, cordon: Cordon) -> OperatorState:
         """Add or replace the cordon of a target."""
         return replace(self, cordons=(*(c for c in self.cordons if c.target != cordon.target), cordon))
 
-    def without_cordon(self, target: str) -> "OperatorState":
+    def without_cordon(self, target: str) -> OperatorState:
         return replace(self, cordons=tuple(c for c in self.cordons if c.target != target))
 
     @property
@@ -59,7 +59,7 @@ class OperatorState:
         return encode_keeping_unknown(OperatorState, stored, self)
 
     @classmethod
-    def from_json(cls, text: str) -> "OperatorState":
+    def from_json(cls, text: str) -> OperatorState:
         import json
 
         return from_newer(cls, json.loads(text))

@@ -118,7 +118,7 @@ def _grouped(steps: Iterable[Step], key: Callable[[Step], str]) -> Mapping[str, 
     return {name: tuple(group) for name, group in found.items()}
 
 
-def releases_stuck(step: Step, plan: "Plan") -> bool:
+def releases_stuck(step: Step, plan: Plan) -> bool:
     """Whether the step removes added replicas that cannot start. After an outage, phase `release` removes nothing else."""
     unplanned = plan.run_kind.answers_loss
     return unplanned and isinstance(step, ScaleStep) and step.phase is Phase.RELEASE

@@ -33,7 +33,7 @@ class ProbeOptions:
         named = (*(one.file for one in self.headers), self.certificate_file, self.key_file)
         return tuple(filter(None, named))
 
-    def with_files(self, move: Callable[[str], str]) -> "ProbeOptions":
+    def with_files(self, move: Callable[[str], str]) -> ProbeOptions:
         """Returns the options with `move` applied to the path of each file."""
         return replace(
             self,

@@ -87,7 +87,7 @@ class RecordSet:
     def steered(self) -> bool:
         return self.record_type is RecordType.STEERED
 
-    def same_data(self, other: "RecordSet | None") -> bool:
+    def same_data(self, other: RecordSet | None) -> bool:
         """Whether both sets are equal in everything that clients see, and in the stored baseline weights and routing records."""
         return (
             other is not None
@@ -111,7 +111,7 @@ class RecordSet:
             return self._first_in_rank(on)
         return on
 
-    def as_served(self, withheld: Collection[str]) -> "RecordSet":
+    def as_served(self, withheld: Collection[str]) -> RecordSet:
         """The set with the weights that take effect while the provider finds these values unhealthy.
 
         As at Route 53: healthy records with weight 0 stand in for the others, and if no record is healthy, all count as healthy.
@@ -197,7 +197,7 @@ class FenceRecord:
         return " ".join(f"{key}={value.replace(' ', '_') or '-'}" for key, value in parts.items())
 
     @classmethod
-    def parse(cls, text: str) -> "FenceRecord":
+    def parse(cls, text: str) -> FenceRecord:
         """Parse a fence from its TXT string. Raises ValueError if the text is not a failover fence."""
         parts = dict(part.partition("=")[::2] for part in text.split())
         if parts.get("v") != "1":

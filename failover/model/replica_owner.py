@@ -65,7 +65,7 @@ class SeenNumber:
     """An autoscaler sizes the workload. This is never true of a minimum."""
 
     @staticmethod
-    def replicas_of(state: WorkloadState, at: datetime | None = None) -> "SeenNumber":
+    def replicas_of(state: WorkloadState, at: datetime | None = None) -> SeenNumber:
         return SeenNumber(
             number=state.wanted,
             managers=state.managers,
@@ -76,7 +76,7 @@ class SeenNumber:
         )
 
     @staticmethod
-    def minimum_of(autoscaler: Autoscaler, at: datetime | None = None) -> "SeenNumber":
+    def minimum_of(autoscaler: Autoscaler, at: datetime | None = None) -> SeenNumber:
         return SeenNumber(
             number=autoscaler.min_replicas,
             managers=autoscaler.managers,

@@ -29,7 +29,7 @@ class Resources:
         return {CPU: self.cpu_m, MEMORY: self.memory, PODS: self.pods, **dict(self.extended)}
 
     @classmethod
-    def of(cls, amounts: Mapping[str, int]) -> "Resources":
+    def of(cls, amounts: Mapping[str, int]) -> Resources:
         """From amounts by name; missing names count as 0."""
         extended = [item for item in amounts.items() if item[0] not in (CPU, MEMORY, PODS)]
         return cls(
@@ -91,7 +91,7 @@ def minus(free: Resources, requests: Resources, number: int) -> Resources:
     )
 
 
-def total(parts: "tuple[Resources, ...] | list[Resources]") -> Resources:
+def total(parts: tuple[Resources, ...] | list[Resources]) -> Resources:
     """The sum; NOTHING for an empty input."""
     amounts: dict[str, int] = {}
     for part in parts:

@@ -57,7 +57,7 @@ class StepRow(TypedDict):
     """The `kubectl` command that shows what became of its Job. Like the keys below, it is only in the status."""
     pending_since: NotRequired[str]
     blocks_failback: NotRequired[bool]
-    half_made: NotRequired["HalfMadeMove"]
+    half_made: NotRequired[HalfMadeMove]
 
 
 class HalfMadeMove(TypedDict):

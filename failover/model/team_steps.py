@@ -187,7 +187,7 @@ class TeamStep:
         return self.application != self.move.application
 
     @property
-    def next_attempt(self) -> "TeamStep":
+    def next_attempt(self) -> TeamStep:
         return replace(self, attempt=self.attempt + 1, job_was_sent=False)
 
     @property

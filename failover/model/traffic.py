@@ -55,7 +55,7 @@ class Prometheus:
             *(self.options.files if self.options else ()),
         )
 
-    def with_files(self, move: Callable[[str], str]) -> "Prometheus":
+    def with_files(self, move: Callable[[str], str]) -> Prometheus:
         """Returns the source with `move` applied to the path of each file."""
 
         def moved(file: str) -> str:

@@ -72,7 +72,7 @@ class TrafficHistory:
 
     def with_points(
         self, at: float, points: Mapping[SharePlace, SharePoint], failing_since: Mapping[SharePlace, float]
-    ) -> "TrafficHistory":
+    ) -> TrafficHistory:
         """Adds the shares at one moment; other places become unknown. A new failure is dated from its first failed request."""
         unknown = SharePoint(at)
         longer: dict[SharePlace, ShareSeries] = {
@@ -92,13 +92,13 @@ class TrafficHistory:
                 longer[place] = (*series, point)
         return replace(self, until=at, series=_bounded({**self.series, **longer}) if longer else self.series)
 
-    def with_marks(self, marks: Iterable[TrafficMark]) -> "TrafficHistory":
+    def with_marks(self, marks: Iterable[TrafficMark]) -> TrafficHistory:
         """Of too many marks, keeps the first and the last: they tell how an incident began and ended."""
         found = sorted({*self.marks, *marks})
         del found[MARKS_MAX // 2 : -MARKS_MAX // 2]
         return replace(self, marks=tuple(found))
 
-    def between(self, start: float, end: float, applications: Collection[str] = ()) -> "TrafficHistory":
+    def between(self, start: float, end: float, applications: Collection[str] = ()) -> TrafficHistory:
         """The part from `start` to `end`, of these applications or of all."""
         series = {
             place: part
@@ -116,7 +116,7 @@ class TrafficHistory:
         )
         return replace(self, until=min(end, self.until), series=series, marks=marks)
 
-    def shifted(self, by_s: float) -> "TrafficHistory":
+    def shifted(self, by_s: float) -> TrafficHistory:
         """The same history after the wall clock has jumped."""
         return replace(
             self,
@@ -163,7 +163,7 @@ def traffic_history_from(document: Any) -> TrafficHistory:
             ),
             incidents=tuple((str(name), int(slot)) for name, slot in document["incidents"]),
         )
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return TrafficHistory()
 
 

@@ -17,7 +17,7 @@ class Role(StrEnum):
     RESPONDER = "responder"
     ADMIN = "admin"
 
-    def includes(self, other: "Role") -> bool:
+    def includes(self, other: Role) -> bool:
         return list(Role).index(self) >= list(Role).index(other)
 
 

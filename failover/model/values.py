@@ -6,18 +6,17 @@ The functions of `dataclasses` accept the result. A class with a base class, or 
 """
 
 import dataclasses
-from typing import TYPE_CHECKING, Any, TypeVar, cast, dataclass_transform
+from annotationlib import Format, get_annotations
+from typing import TYPE_CHECKING, Any, cast, dataclass_transform
 
 import msgspec
 from msgspec import Struct, StructMeta, structs
 
 __all__ = ["ordered_value_type", "replace", "value_type"]
 
-T = TypeVar("T")
-
 
 @dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(dataclasses.field,))
-def value_type(cls: type[T]) -> type[T]:
+def value_type[T](cls: type[T]) -> type[T]:
     """Raises TypeError for a class that has to be a plain dataclass."""
     return cast(type[T], _struct_of(cls, order=False))
 
@@ -25,7 +24,7 @@ def value_type(cls: type[T]) -> type[T]:
 @dataclass_transform(
     frozen_default=True, kw_only_default=True, order_default=True, field_specifiers=(dataclasses.field,)
 )
-def ordered_value_type(cls: type[T]) -> type[T]:
+def ordered_value_type[T](cls: type[T]) -> type[T]:
     """A `value_type` that sorts like the tuple of its fields."""
     return cast(type[T], _struct_of(cls, order=True))
 
@@ -38,7 +37,9 @@ def _struct_of(cls: Any, *, order: bool) -> type:
         raise TypeError(f"{cls.__name__} leaves a field out of a compiled method: make it a dataclass")
     # A struct compares all fields, so `dataclass` generates the methods that compare fewer. Otherwise it only describes the fields.
     fewer = not all(one.compare for one in declared)
-    kept = {name: getattr(cls, name) for name in ("__doc__", "__qualname__", "__annotations__")}
+    # A field may name its own class, or one that is defined further down.
+    annotations = get_annotations(cls, format=Format.FORWARDREF)
+    kept = {"__doc__": cls.__doc__, "__qualname__": cls.__qualname__, "__annotations__": annotations}
     cls.__doc__ = cls.__name__  # or `dataclass` derives one, which is slow
     dataclasses.dataclass(init=False, repr=False, eq=fewer, unsafe_hash=fewer, kw_only=True)(cls)
     body = {name: item for name, item in vars(cls).items() if name not in ("__dict__", "__weakref__")} | kept

@@ -95,7 +95,7 @@ def _objects_in(output: str) -> Iterator[dict[str, Any]]:
     while (position := output.find("{", position)) >= 0:
         try:
             parsed, position = decoder.raw_decode(output, position)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             if output[position + 1 :].lstrip().startswith('"'):
                 raise ValueError(f"its answer is broken or cut off at {_shown(output[position:])}") from None
             position += 1
@@ -113,7 +113,7 @@ def _backup_from(answer: dict[str, Any]) -> VolumeBackup:
     try:
         point = datetime.fromisoformat(written.upper()) if isinstance(written, str) else None
         point = point.astimezone(UTC) if point and point.tzinfo else None
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         point = None
     if point is None:
         raise ValueError(f"its `recoveryPoint` is {_shown(written)}, not a time such as 2027-01-05T12:00:00Z")

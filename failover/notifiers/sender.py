@@ -11,7 +11,6 @@ import ssl
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import lru_cache, partial
-from typing import TypeVar
 from urllib.parse import urlsplit
 from urllib.request import getproxies
 
@@ -26,13 +25,12 @@ from failover.paging.requests import REQUESTS, PagerRequest, ReceiverAnswer, req
 from failover.policy.certificates import read_certificates
 from failover.policy.endpoints import read_endpoint
 from failover.supervision import start_thread
+from failover.tls_trust import client_context
 
 DEADLINE_S = 10.0
 APPRISE_DEADLINES = 3
 """apprise gets this multiple of the usual deadline, because mail servers can be slow."""
 ANSWER_BYTES_MAX = 4096
-
-T = TypeVar("T")
 
 
 class OwnThreadResolver(AbstractResolver):
@@ -82,7 +80,7 @@ class NetworkSender:
             address = (url.hostname, url.port or (443 if url.scheme == "https" else 80))
             async with asyncio.timeout(self._deadline_s):
                 await in_thread(lambda: socket.create_connection(address, self._deadline_s / 2).close())
-        except (LocalFault, ValueError, ConnectionError):  # a refusal has come over the network
+        except LocalFault, ValueError, ConnectionError:  # a refusal has come over the network
             return False
         except OSError:
             return True
@@ -115,7 +113,7 @@ class NetworkSender:
 
 @lru_cache(maxsize=8)
 def _tls(certificates: str) -> ssl.SSLContext:
-    return ssl.create_default_context(cadata=certificates or None)
+    return client_context(cadata=certificates or None)
 
 
 async def _post(request: PagerRequest, ca_file: str) -> ReceiverAnswer:
@@ -146,7 +144,7 @@ async def _post(request: PagerRequest, ca_file: str) -> ReceiverAnswer:
         raise LocalFault(sentence) from None
     except aiohttp.ClientSSLError:
         raise Unavailable("the TLS handshake with the receiver fails") from None
-    except (aiohttp.ClientProxyConnectionError, aiohttp.ClientHttpProxyError):
+    except aiohttp.ClientProxyConnectionError, aiohttp.ClientHttpProxyError:
         raise Unavailable(
             "cannot connect to the receiver through the proxy in $HTTPS_PROXY or $HTTP_PROXY"
         ) from None
@@ -167,11 +165,11 @@ async def _post(request: PagerRequest, ca_file: str) -> ReceiverAnswer:
         raise LocalFault(
             "the URL cannot be used: it is invalid, or it contains a password although `secretFile` provides a token"
         ) from None
-    except (aiohttp.ClientError, OSError):
+    except aiohttp.ClientError, OSError:
         raise OutcomeUnknown(
             "the connection to the receiver was interrupted before the response arrived"
         ) from None
 
 
-async def in_thread(call: Callable[[], T]) -> T:
+async def in_thread[T](call: Callable[[], T]) -> T:
     return await asyncio.wrap_future(start_thread(call))

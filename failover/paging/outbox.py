@@ -58,7 +58,7 @@ class Thread:
     def at(self, notifier: str) -> PageDelivery | None:
         return next((one for one in self.deliveries if one.notifier == notifier), None)
 
-    def with_delivery(self, delivery: PageDelivery) -> "Thread":
+    def with_delivery(self, delivery: PageDelivery) -> Thread:
         others = [one for one in self.deliveries if one.notifier != delivery.notifier]
         return replace(self, deliveries=tuple(sorted((*others, delivery), key=lambda one: one.notifier)))
 
@@ -104,7 +104,7 @@ class Outbox:
         """Return the current version of the thread, or the given version if the outbox has dropped it."""
         return next((one for one in self.threads if one.id == thread.id), thread)
 
-    def with_thread(self, thread: Thread) -> "Outbox":
+    def with_thread(self, thread: Thread) -> Outbox:
         return replace(
             self, threads=_in_order([*(one for one in self.threads if one.id != thread.id), thread])
         )
@@ -112,7 +112,7 @@ class Outbox:
     def trouble_of(self, notifier: str) -> NotifierTrouble | None:
         return next((one for one in self.troubles if one.notifier == notifier), None)
 
-    def with_trouble(self, notifier: str, sentence: str, now: datetime) -> "Outbox":
+    def with_trouble(self, notifier: str, sentence: str, now: datetime) -> Outbox:
         """Return the outbox with the notifier's latest error recorded. An empty `sentence` clears the error."""
         before = self.trouble_of(notifier)
         found = (

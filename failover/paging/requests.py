@@ -219,7 +219,7 @@ def _is_confirmation(kind: NotifierType, answer: ReceiverAnswer) -> bool:
     text = answer.body.strip()
     try:
         data = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         data = None
     fields = data if isinstance(data, dict) else {}
     if kind is NotifierType.PAGERDUTY:
@@ -233,7 +233,7 @@ def _parse_retry_after(header: str, now: datetime) -> float | None:
     """Parse a `Retry-After` header, which holds seconds or a date; None if it is invalid."""
     try:
         seconds = int(header) if header.isdecimal() else (parsedate_to_datetime(header) - now).total_seconds()
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         return None
     return float(min(max(0, seconds), RETRY_AFTER_MAX_S))
 

@@ -98,7 +98,7 @@ class FleetView:
         tuple[ApplicationName, WorkloadRef], tuple[Workload, Mapping[ClusterName, ClusterReplicas]]
     ] = field(default_factory=dict, init=False)
 
-    def once(self, derive: "Callable[[FleetView, Application], T]", application: Application) -> T:
+    def once(self, derive: Callable[[FleetView, Application], T], application: Application) -> T:
         """Return `derive(self, application)`, cached after the first call."""
         key = (derive, application.name)
         if key not in self._derived:

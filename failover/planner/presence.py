@@ -21,7 +21,7 @@ class Presence(Enum):
     USED_AGAIN = auto()
 
     @classmethod
-    def of(cls, *, moved_away: bool, has_clients: bool) -> "Presence":
+    def of(cls, *, moved_away: bool, has_clients: bool) -> Presence:
         if not moved_away:
             return cls.PRESENT
         return cls.USED_AGAIN if has_clients else cls.AWAY

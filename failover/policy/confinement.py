@@ -117,7 +117,7 @@ def _is_well_formed(item: Manifest) -> bool:
             )
         bodies = map(json.loads, (item.body, *(body for _, body in item.varied)))
         return all((one["kind"], one["metadata"]["name"]) == (item.ref.kind, item.ref.name) for one in bodies)
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return False
 
 

@@ -110,7 +110,7 @@ def zone_of(name: str) -> zoneinfo.ZoneInfo:
     """A time zone by its IANA name. Raises CronError."""
     try:
         return zoneinfo.ZoneInfo(name)
-    except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError, ImportError):
+    except zoneinfo.ZoneInfoNotFoundError, ValueError, OSError, ImportError:
         raise CronError(
             f"there is no time zone {name[:60]!r} (use an IANA name, such as Europe/Berlin)"
         ) from None

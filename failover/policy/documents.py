@@ -172,7 +172,7 @@ class WorkloadDocument(Document):
     )
 
     @model_validator(mode="after")
-    def _recovery_fits(self) -> "WorkloadDocument":
+    def _recovery_fits(self) -> WorkloadDocument:
         if (self.volumes == "restored") != (self.recovery is not None):
             raise ValueError("`volumes: restored` and `recovery` belong together: set both")
         if self.recovery and (self.name is None or self.names):
@@ -450,7 +450,7 @@ class ApplicationSpec(Document):
         return self.manifests is not None or self.team is not None
 
     @model_validator(mode="after")
-    def _apply_workload_defaults(self) -> "ApplicationSpec":
+    def _apply_workload_defaults(self) -> ApplicationSpec:
         """Gives the workloads the application's `placement` and `replicas`, unless they have their own."""
         for number, one in enumerate(self.workloads):
             replicas = one.replicas or (None if one.writers == "single" else self.replicas)

@@ -123,7 +123,7 @@ def read_keys_file(file: Path) -> list[dict[str, Any]]:
             return keys_in(json.loads(decode_text(stream.read(KEYS_BYTES_MAX))))
     except OSError as error:
         raise LocalFault(f"{file} cannot be read: {error.strerror}") from None
-    except (NotText, ValueError, RecursionError):
+    except NotText, ValueError, RecursionError:
         raise LocalFault(f'{file} is not a JSON Web Key Set, which begins with {{"keys": [') from None
 
 

@@ -56,7 +56,7 @@ def _without_invalid_fields(marked: MarkedDocument, kind: str, found: list[Error
         try:
             for part in above:
                 node = node[part]
-        except (KeyError, IndexError, TypeError):
+        except KeyError, IndexError, TypeError:
             return None
         if item["type"] == "missing" or not isinstance(node, dict):
             return None

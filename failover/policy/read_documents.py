@@ -69,7 +69,7 @@ class ReadDocuments:
         for name in ("left_out", "parsed", "broken", "problems", "warnings"):
             getattr(self, name).extend(getattr(found, name))
 
-    def _parse_separately(self, path: Path, text: str) -> "ReadDocuments":
+    def _parse_separately(self, path: Path, text: str) -> ReadDocuments:
         """Parses one file into a separate `ReadDocuments`."""
         found = ReadDocuments(sure=self.sure)
         documents, wrong = read_text(str(path), text)

@@ -50,7 +50,7 @@ class RecoveryDocument(Document):
     )
 
     @model_validator(mode="after")
-    def _jobs_differ(self) -> "RecoveryDocument":
+    def _jobs_differ(self) -> RecoveryDocument:
         if len({self.report, self.backup, self.restore}) < 3 or self.check in (self.report, self.backup):
             raise ValueError(
                 "`report`, `backup` and `restore` must be different CronJobs. Only `check` may repeat `restore`"

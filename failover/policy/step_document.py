@@ -126,7 +126,7 @@ class StepDocument(Document):
         return template_of(self.job) if self.job else None
 
     @model_validator(mode="after")
-    def _fits_together(self) -> "StepDocument":
+    def _fits_together(self) -> StepDocument:
         is_job, promotes = self.job is not None, self.at == "promote" and self.site != "source"
         mistakes = (
             (is_job == (self.confirm is not None), "give exactly one of `job` and `confirm`"),

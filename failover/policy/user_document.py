@@ -13,7 +13,7 @@ def parse_moment(value: Any) -> datetime:
     try:
         found = datetime.fromisoformat(str(value))
         return found.astimezone(UTC) if found.tzinfo else found.replace(tzinfo=UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise ValueError(
             f"{quote_value(value)} is not a valid date; write 2030-01-31, or 2030-01-31T18:00:00Z"
         ) from None

@@ -118,7 +118,7 @@ class TextReader:
         except TooDeep as error:
             at = last = base + error.index
             sentence = f"is nested more than {self._dialect.depth_max} levels deep"
-        except (yaml.YAMLError, ValueError, OverflowError):
+        except yaml.YAMLError, ValueError, OverflowError:
             # PyYAML's own parser leaves the numbers of escapes and directives to `chr` and `int`.
             at = last = base + parser.get_mark().index
             sentence = "is not YAML: a number in a backslash escape or a %YAML directive is out of range"

@@ -47,7 +47,7 @@ async def check_health(
         validity = expiring_certificate(streams[1].transport)
         headers, body = await _exchange(_request(definition, credentials), streams)
         return replace(_classify(definition, headers, body), validity=validity)
-    except (H2Error, DecodeError):
+    except H2Error, DecodeError:
         return NOT_GRPC
     finally:
         streams[1].transport.abort()

@@ -6,6 +6,7 @@ import time
 from functools import lru_cache
 
 from failover.model.expiry import Validity
+from failover.tls_trust import client_context
 
 
 @lru_cache(maxsize=256)
@@ -15,9 +16,9 @@ def context_for(ca_pem: str) -> ssl.SSLContext:
     Raises ValueError for a broken bundle: that is our fault, and must not count as a TLS error of the target.
     """
     if not ca_pem:
-        return ssl.create_default_context()
+        return client_context()
     try:
-        return ssl.create_default_context(cadata=ca_pem)
+        return client_context(cadata=ca_pem)
     except ssl.SSLError as error:
         raise ValueError(f"the probe's CA bundle is not usable: {error}") from None
 
@@ -30,7 +31,7 @@ def context_for_checks(ca_pem: str) -> ssl.SSLContext:
     if not ca_pem:
         return context_for("")
     context_for(ca_pem)  # raises for a broken bundle
-    context = ssl.create_default_context()
+    context = client_context()
     context.load_verify_locations(cadata=ca_pem)
     return context
 

@@ -20,6 +20,7 @@ from failover.probes.credentials import read_secrets
 from failover.prometheus.answers import error_of, series_in
 from failover.prometheus.cloud_identities import CloudCredentials, CloudProof
 from failover.supervision import cancel_and_wait
+from failover.tls_trust import client_context
 
 ANSWER_BYTES_MAX = 256 * 1024
 FILES_KEPT_S = 10.0
@@ -60,7 +61,7 @@ class PrometheusClient:
             raise Unavailable("Prometheus's host name does not resolve") from None
         except aiohttp.ClientConnectorError:
             raise Unavailable("Prometheus cannot be reached") from None
-        except (aiohttp.ClientError, OSError, ValueError):
+        except aiohttp.ClientError, OSError, ValueError:
             raise Unavailable(
                 f"Prometheus sends no complete HTTP response{_certificate_hint(source)}"
             ) from None
@@ -144,11 +145,11 @@ def _read_access(source: Prometheus, cloud: CloudCredentials | None) -> _Access:
             *(value.split()[-1] for value in from_files),
             *(proof.secrets if proof else ()),
         ),
-        tls=loaded.tls or (_tls(certificates) if certificates else True),
+        tls=loaded.tls or _tls(certificates),
         proof=proof,
     )
 
 
 @lru_cache(maxsize=256)
 def _tls(certificates: str) -> ssl.SSLContext:
-    return ssl.create_default_context(cadata=certificates)
+    return client_context(cadata=certificates or None)

@@ -71,7 +71,7 @@ def saved_address(state: Path) -> EtcdAddress | None:
             endpoints=tuple(data["endpoints"]),
             **{name: data[name] for name in ("prefix", "ca", "certificate", "key")},
         )
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except (OSError, ValueError, TypeError, KeyError) as error:
         raise StoreUnavailable(

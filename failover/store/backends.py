@@ -18,7 +18,7 @@ class Backend(NamedTuple):
     """One kind of store. `marker`: the file that every state directory of this kind has."""
 
     marker: str
-    open_reader: "Callable[[Path], StoreReader]"
+    open_reader: Callable[[Path], StoreReader]
 
 
 SQLITE = Backend(FILE_NAME, SQLiteReader)

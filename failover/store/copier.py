@@ -10,7 +10,6 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from failover.execution.runs.hash_chain import StoredJournalLine, genesis
 from failover.model.errors import StoreDoubt, StoreUnavailable, UsageError
@@ -33,7 +32,6 @@ from failover.store.schema import COPY_FILE, COPY_ID, FILE_NAME
 from failover.store.segments import SealedSegment, read_snapshot, save_segment, unpack_segment
 from failover.store.sqlite_reader import connect_read_only
 
-T = TypeVar("T")
 JournalPiece = SealedSegment | Sequence[StoredJournalLine] | None
 JournalSource = Callable[[int], JournalPiece]
 """Returns the piece of the journal that has the entry after this one, or nothing if it is gone."""
@@ -50,7 +48,7 @@ class StoreContents:
     epoch: int
     documents: Mapping[str, str]
 
-    def amended(self, **changes: Callable[[str], str]) -> "StoreContents":
+    def amended(self, **changes: Callable[[str], str]) -> StoreContents:
         """`changes`: for each document key, a function from its text ("" if missing) to its new text. Raises StoreDoubt."""
         try:
             changed = {key: change(self.documents.get(key, "")) for key, change in changes.items()}
@@ -90,7 +88,7 @@ def hash_at(connection: sqlite3.Connection, sequence: int) -> str:
     return known.get(sequence, "")
 
 
-def read_from(state: Path, read: Callable[[sqlite3.Connection], T]) -> T:
+def read_from[T](state: Path, read: Callable[[sqlite3.Connection], T]) -> T:
     """Calls `read` on a snapshot of either kind of store, even while its controller runs. Blocks. Raises StoreError."""
     if (backend := backend_of(state)) is None:
         raise StoreUnavailable(f"{state} has no store")

@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Executor
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeVar
 
 from failover.execution.runs.hash_chain import StoredJournalLine, genesis, verify
 from failover.model.errors import StoreDoubt, StoreError, StoreUnavailable
@@ -26,7 +25,6 @@ from failover.store.schema import (
 )
 from failover.store.segments import line_of_row, sealed_end, segment_after
 
-T = TypeVar("T")
 TAIL_CHECKED = 500
 """Entries at the journal's end whose hash chain is verified at every start. `audit verify` checks all entries."""
 
@@ -198,7 +196,7 @@ def transaction(connection: sqlite3.Connection) -> Iterator[None]:
         raise
 
 
-async def in_store_thread(thread: Executor, function: Callable[[], T], path: Path) -> T:
+async def in_store_thread[T](thread: Executor, function: Callable[[], T], path: Path) -> T:
     """Runs a function in the thread that owns the database at `path`. Raises StoreError."""
     try:
         future = asyncio.get_running_loop().run_in_executor(thread, function)

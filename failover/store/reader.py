@@ -19,7 +19,7 @@ def has_store(directory: Path) -> bool:
     return backend_of(directory) is not None
 
 
-def open_reader(directory: Path) -> "StoreReader":
+def open_reader(directory: Path) -> StoreReader:
     """A reader of the store in this directory. Raises NoStore where there is none, or none that can be read."""
     if (backend := backend_of(directory)) is not None:
         return backend.open_reader(directory)

@@ -73,7 +73,7 @@ def unpack_segment(segment: SealedSegment) -> tuple[StoredJournalLine, ...]:
             )
             previous = hash_of(line)
             lines.append(replace(line, hash=previous))
-    except (lzma.LZMAError, ValueError, TypeError, AttributeError):
+    except lzma.LZMAError, ValueError, TypeError, AttributeError:
         lines = []
     if not lines or (lines[-1].sequence, previous) != (segment.last, segment.hash):
         raise StoreDoubt(
@@ -92,7 +92,7 @@ def parse_segment(text: str) -> SealedSegment:
     try:
         first, last, previous_hash, digest, data = json.loads(text)
         return SealedSegment(int(first), int(last), str(previous_hash), str(digest), base64.b64decode(data))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise StoreDoubt(
             "a segment of the journal cannot be read: it is not in the format that this release of failover writes"
         ) from None

@@ -86,7 +86,7 @@ class SQLiteStore:
         *,
         busy_timeout_ms: int = BUSY_TIMEOUT_MS,
         reserve_bytes: int = RESERVE_BYTES,
-    ) -> "SQLiteStore":
+    ) -> SQLiteStore:
         """Opens or creates `failover.db` in a directory (mode 0700), and checks it.
 
         Raises StoreUnavailable (locked, full, read-only) and StoreDoubt (truncated, damaged, newer, another program's).

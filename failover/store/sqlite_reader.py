@@ -35,7 +35,7 @@ class SQLiteReader:
             self._connection.close()
             raise
 
-    def __enter__(self) -> "SQLiteReader":
+    def __enter__(self) -> SQLiteReader:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -115,7 +115,7 @@ class SQLiteReader:
         """The JSON data that a column holds; a damaged page may hold anything there."""
         try:
             return json.loads(str(text))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             raise NoStore(
                 f"{self._path} is damaged: {what} is not valid JSON; run `failover audit verify` for details"
             ) from None

@@ -34,7 +34,7 @@ def explain_status_errors() -> Iterator[None]:
         ) from None
 
 
-def status_in(reader: "StoreReader", now: float) -> Status:
+def status_in(reader: StoreReader, now: float) -> Status:
     """The status with its age, its conditions and the state of the controller. Raises NoStore where there is none to read."""
     try:
         document, leader = reader.document("status"), reader.leader()
@@ -74,7 +74,7 @@ def _controller_state(writer: dict[str, Any], leader: dict[str, Any] | None, age
     return "acting" if age_s < STALE_S else f"acting, but its last status is {short_duration(age_s)} old"
 
 
-def entries_in(reader: "StoreReader", *, run: str | None = None, after: int = 0) -> "list[JournalEntry]":
+def entries_in(reader: StoreReader, *, run: str | None = None, after: int = 0) -> list[JournalEntry]:
     """The entries of one run, or all, decoded. Raises NoStore for an entry that cannot be read."""
     entries: list[JournalEntry] = []
     while page := page_in(reader, after=entries[-1].sequence if entries else after, run=run):
@@ -83,8 +83,8 @@ def entries_in(reader: "StoreReader", *, run: str | None = None, after: int = 0)
 
 
 def page_in(
-    reader: "StoreReader", *, after: int, run: str | None = None, limit: int = 10_000
-) -> "list[JournalEntry]":
+    reader: StoreReader, *, after: int, run: str | None = None, limit: int = 10_000
+) -> list[JournalEntry]:
     """At most `limit` entries, decoded. Raises NoStore for an entry that cannot be read."""
     from failover.model.codec import from_plain
     from failover.model.journal import JournalEntry

@@ -9,13 +9,13 @@ if TYPE_CHECKING:
     from failover.model.ports import Clock, Store
 
 
-async def _open_sqlite(directory: Path, clock: "Clock") -> "Store":
+async def _open_sqlite(directory: Path, clock: Clock) -> Store:
     from failover.store.sqlite import SQLiteStore
 
     return await SQLiteStore.open(directory, clock)
 
 
-async def _open_etcd(directory: Path, clock: "Clock") -> "Store":
+async def _open_etcd(directory: Path, clock: Clock) -> Store:
     from failover.model.errors import StoreUnavailable
     from failover.store.address import saved_address
     from failover.store.conversion import finish_detach
@@ -35,7 +35,7 @@ async def _open_etcd(directory: Path, clock: "Clock") -> "Store":
 OPENERS = {SQLITE: _open_sqlite, ETCD: _open_etcd}
 
 
-async def open_store(directory: Path, clock: "Clock") -> "Store":
+async def open_store(directory: Path, clock: Clock) -> Store:
     """Open the directory's store for writing. A new directory gets SQLite. Raises StoreError."""
     try:
         backend = backend_of(directory) or SQLITE

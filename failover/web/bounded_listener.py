@@ -14,7 +14,6 @@ import socket
 import ssl
 from collections import Counter
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -201,9 +200,7 @@ class BoundedListener:
         connection = self._connections.pop(protocol)
         connection.greeting.cancel()
         if protocol.transport is not None:
-            # Debian 12's Python cannot abort a TLS connection that was closed twice.
-            with suppress(AttributeError):
-                protocol.transport.abort()
+            protocol.transport.abort()
 
     def _count_rejection(self, neighbour: str) -> None:
         if neighbour in self._turned_away or len(self._turned_away) < ADDRESSES_COUNTED:

@@ -19,7 +19,7 @@ def clock_offset(header: str, now: datetime) -> timedelta:
     """Returns how far the sender's clock is ahead, or zero without a valid `Date` header."""
     try:
         return parsedate_to_datetime(header).astimezone(UTC) - now
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return NONE
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from failover.fingerprints import fingerprint
 from failover.model.errors import LocalFault
 from failover.secret_files import bearer_token, read_private_file
+from failover.tls_trust import client_context
 
 CHECK_EVERY_S = 5.0
 TOKEN_MAX = 512
@@ -75,7 +76,7 @@ def read_token(file: Path) -> str:
 def load_tls_context(ca_file: Path | None) -> ssl.SSLContext:
     """A context that verifies the controller's certificate. Raises LocalFault."""
     try:
-        return ssl.create_default_context(cafile=str(ca_file) if ca_file else None)
+        return client_context(cafile=str(ca_file) if ca_file else None)
     except ssl.SSLError:
         raise LocalFault(f"--ca-file {ca_file} holds no certificate that can be used") from None
     except OSError as error:

@@ -40,7 +40,7 @@ def parse_token(text: str) -> UnverifiedToken:
             jwt.get_unverified_header(text),
             jwt.decode(text, options={"verify_signature": False}),
         )
-    except (jwt.PyJWTError, ValueError, RecursionError):
+    except jwt.PyJWTError, ValueError, RecursionError:
         raise BadToken("the identity token is not a JWT: send the provider's ID token") from None
     if (algorithm := header.get("alg")) not in ALGORITHMS:
         raise BadToken(
@@ -87,7 +87,7 @@ def verified_claims(
                 leeway=CLOCK_SKEW_S,
                 options={"require": ["exp", "iss", "aud", "sub"]},
             )
-        except (jwt.InvalidSignatureError, jwt.InvalidKeyError):
+        except jwt.InvalidSignatureError, jwt.InvalidKeyError:
             continue
         except jwt.ExpiredSignatureError:
             raise BadToken("the identity token has expired: get a new one, and check the clocks") from None

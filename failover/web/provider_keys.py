@@ -1,7 +1,6 @@
 """Fetches the identity providers' public keys, and keeps them in the state directory for a restart during an outage."""
 
 import asyncio
-import ssl
 import time
 from collections.abc import Iterable
 from contextlib import suppress
@@ -24,6 +23,7 @@ from failover.policy.issuer_document import (
     keys_in,
     read_keys_file,
 )
+from failover.tls_trust import client_context
 
 FILE_NAME = "issuer-keys"
 REFRESH_S = 600.0
@@ -105,7 +105,7 @@ class ProviderKeys:
 
 async def _download_keys(issuer: Issuer) -> Keys:
     certificates = await asyncio.to_thread(read_certificates, issuer.ca_file)
-    tls = await asyncio.to_thread(ssl.create_default_context, cadata=certificates or None)
+    tls = await asyncio.to_thread(client_context, cadata=certificates or None)
     connector = aiohttp.TCPConnector(resolver=OwnThreadResolver(), ssl=tls)
     async with aiohttp.ClientSession(
         connector=connector, trust_env=not is_on_loopback(issuer.url)
@@ -124,5 +124,5 @@ async def _get_json(session: aiohttp.ClientSession, url: str) -> Any:
                 raise ValueError(f"the answer of {url} is larger than {KEYS_BYTES_MAX >> 20} MiB")
     try:
         return msgspec.json.decode(body)
-    except (ValueError, msgspec.DecodeError):
+    except ValueError, msgspec.DecodeError:
         raise ValueError(f"the answer of {url} is not JSON") from None

@@ -103,7 +103,7 @@ def _validity_period(file: Path, *, bundle: bool) -> tuple[datetime, datetime] |
 
     try:
         found = load_pem_x509_certificates(file.read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     one = max(found, key=lambda one: one.not_valid_after_utc) if bundle else found[0]
     return one.not_valid_before_utc, one.not_valid_after_utc

@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from aiohttp import web
 from prometheus_client import CollectorRegistry
@@ -46,8 +46,6 @@ from failover.web.reports import FairShare, heartbeat_from, report_from
 from failover.web.served_certificate import ServedCertificate
 from failover.web.tokens import authenticate, authenticate_cluster
 from failover.web.user_api import UserApi, local_handler
-
-T = TypeVar("T")
 
 SOCKET_NAME = "control.sock"
 BODY_TIMEOUT_S = 10.0
@@ -146,7 +144,7 @@ async def _read_body(request: web.Request) -> bytes:
         raise web.HTTPBadRequest(text=f"the body cannot be read: {error}"[:300]) from None
 
 
-def _parse_body(body: bytes, read: Callable[[Any], T], what: str) -> T:
+def _parse_body[T](body: bytes, read: Callable[[Any], T], what: str) -> T:
     """Parses a JSON request body with `read`. Raises HTTP 400 with an explanation."""
     try:
         return read(json.loads(body))

@@ -53,7 +53,7 @@ class SessionKey:
         try:
             claims = self._verify(session.strip().removeprefix(SESSION_PREFIX), SESSION, fleet)
             return msgspec.convert(claims.get("identity"), SignedInIdentity)
-        except (jwt.PyJWTError, ValueError, RecursionError):
+        except jwt.PyJWTError, ValueError, RecursionError:
             raise BadToken(
                 "the session was not signed with this controller's key, which may have been "
                 "replaced: run `failover login`"
@@ -69,7 +69,7 @@ class SessionKey:
         """Raises BadToken. Without `is_fresh`, an expired ticket passes."""
         try:
             return msgspec.convert(self._verify(text, TICKET, None, verify_exp=is_fresh), Ticket)
-        except (jwt.PyJWTError, ValueError, RecursionError):
+        except jwt.PyJWTError, ValueError, RecursionError:
             raise BadToken("this link has expired, or is not for this fleet") from None
 
     def signing_key(self) -> Ed25519PrivateKey:
@@ -109,7 +109,7 @@ def _read_key(file: Path | None) -> Ed25519PrivateKey | Ed25519PublicKey:
             key: object = load_pem_public_key(pem)
         else:
             key = load_pem_private_key(read_private_file(file, "session key"), None)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         key = None
     if not isinstance(key, Ed25519PrivateKey | Ed25519PublicKey):
         raise LocalFault(f"the session key {file} is not an unencrypted Ed25519 key in PEM. {MAKE_KEY}")

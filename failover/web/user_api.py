@@ -106,7 +106,7 @@ class Rejection(Exception):
 class UserApi:
     """The routes of one controller."""
 
-    def __init__(self, controller: "Controller", reads: StoreReads, sign_on: SignOn) -> None:
+    def __init__(self, controller: Controller, reads: StoreReads, sign_on: SignOn) -> None:
         self._controller, self._reads, self._sign_on = controller, reads, sign_on
         self._refused = RefusedRequests(
             lambda sentence: controller.context.emit_event("request.refused", sentence)
@@ -328,7 +328,7 @@ async def to_response(work: Awaitable[Any]) -> web.Response:
         )
     except (StoreError, Conflict, NoStore) as error:
         return _json({"error": str(error)}, 503)
-    except (NotPermitted, BadToken):
+    except NotPermitted, BadToken:
         raise
     except FailoverError as error:
         return _json({"error": str(error)}, 502)

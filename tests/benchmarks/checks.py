@@ -35,7 +35,9 @@ WARM_S, MEASURED_S = 15.0, 60.0
 
 def measure() -> list[Figure]:
     here, there = multiprocessing.Pipe()
-    servers = multiprocessing.Process(target=lambda: asyncio.run(_serve(there)), daemon=True)
+    servers = multiprocessing.get_context("fork").Process(
+        target=lambda: asyncio.run(_serve(there)), daemon=True
+    )
     servers.start()
     there.close()  # or a crash over there would leave `recv` waiting
     try:

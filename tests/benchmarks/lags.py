@@ -6,26 +6,25 @@
 import asyncio
 import runpy
 import sys
-from typing import Any
+from functools import partial
 
 EVERY_S = 0.01
 
 
-class TimedPolicy(asyncio.DefaultEventLoopPolicy):
-    def new_event_loop(self) -> Any:
-        loop = super().new_event_loop()
+def timed_loop() -> asyncio.AbstractEventLoop:
+    loop = asyncio.EventLoop()
 
-        def note(due: float) -> None:
-            print(f"{loop.time():.3f} {loop.time() - due:.5f}", file=out)
-            loop.call_later(EVERY_S, note, loop.time() + EVERY_S)
+    def note(due: float) -> None:
+        print(f"{loop.time():.3f} {loop.time() - due:.5f}", file=out)
+        loop.call_later(EVERY_S, note, loop.time() + EVERY_S)
 
-        loop.call_soon(note, loop.time())
-        return loop
+    loop.call_soon(note, loop.time())
+    return loop
 
 
 if __name__ == "__main__":
     _, name, *arguments = sys.argv
-    asyncio.set_event_loop_policy(TimedPolicy())
+    asyncio.run = partial(asyncio.run, loop_factory=timed_loop)
     sys.argv = ["failover", *arguments]
     with open(name, "a", buffering=1) as out:
         runpy.run_module("failover", run_name="__main__")

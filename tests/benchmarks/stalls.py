@@ -10,8 +10,8 @@ import sys
 import threading
 import time
 import traceback
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 NOTED_S = 0.02
 WHERE_S = 0.1
@@ -45,11 +45,10 @@ class MeasuredLoop(asyncio.SelectorEventLoop):
             seen = self.turn
 
 
-class MeasuredPolicy(asyncio.DefaultEventLoopPolicy):
-    def new_event_loop(self) -> Any:
-        loop = MeasuredLoop()
-        threading.Thread(target=loop.watch, args=(threading.get_ident(),), daemon=True).start()
-        return loop
+def measured_loop() -> MeasuredLoop:
+    loop = MeasuredLoop()
+    threading.Thread(target=loop.watch, args=(threading.get_ident(),), daemon=True).start()
+    return loop
 
 
 def longest(file: Path, since_mono: float) -> tuple[float, str]:
@@ -62,6 +61,6 @@ def longest(file: Path, since_mono: float) -> tuple[float, str]:
 if __name__ == "__main__":
     _, name, *arguments = sys.argv
     MeasuredLoop.file = Path(name)
-    asyncio.set_event_loop_policy(MeasuredPolicy())
+    asyncio.run = partial(asyncio.run, loop_factory=measured_loop)
     sys.argv = ["failover", *arguments]
     runpy.run_module("failover", run_name="__main__")

@@ -30,7 +30,7 @@ class Journal:
     remote: None = None
 
     @contextmanager
-    def reader(self, *, patient: bool = False) -> Iterator["Journal"]:
+    def reader(self, *, patient: bool = False) -> Iterator[Journal]:
         yield self
 
     def entries(self, *, after: int = 0, run: str | None = None, limit: int = 10_000) -> list[Row]:

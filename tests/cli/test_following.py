@@ -37,7 +37,7 @@ def hold(shop: Shop, on: bool = True) -> None:
         switch(shop.lab, "never-ready", region, on=on)
 
 
-def begin(shop: Shop, *arguments: str) -> "subprocess.Popen[str]":
+def begin(shop: Shop, *arguments: str) -> subprocess.Popen[str]:
     """A command that follows its run."""
     return subprocess.Popen(
         [sys.executable, "-m", "failover", *arguments],
@@ -54,7 +54,7 @@ def waiting(status: Status) -> bool:
     return bool(status["runs"]) and "waits for replicas" in status["runs"][-1]["waits_for"]
 
 
-def begin_drain(shop: Shop, *arguments: str) -> "subprocess.Popen[str]":
+def begin_drain(shop: Shop, *arguments: str) -> subprocess.Popen[str]:
     """A drain that waits for its replicas.
 
     On a busy machine a region may be UNKNOWN for a moment. The drain is then refused, and begun again once all is healthy.

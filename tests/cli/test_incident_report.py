@@ -39,7 +39,7 @@ class Recorded:
         self.documents, self.rows = documents, rows
 
     @contextmanager
-    def reader(self) -> Iterator["Recorded"]:
+    def reader(self) -> Iterator[Recorded]:
         yield self
 
     def document(self, key: str) -> Any:

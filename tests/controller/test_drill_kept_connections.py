@@ -36,7 +36,7 @@ ACCEPTS_404 = DataProbe(statuses=(200, 404))
 class FakeConnection:
     """To an ingress that answers 503 once its pods are gone, and 404 from then on."""
 
-    fleet: "KeepingFleet"
+    fleet: KeepingFleet
     request: ProbeDefinition
     cluster: ClusterName
     opened_mono: float
@@ -58,7 +58,7 @@ class FakeConnection:
 
 
 class KeepingProber(FakeProber):
-    def __init__(self, vantage: str, fleet: "KeepingFleet") -> None:
+    def __init__(self, vantage: str, fleet: KeepingFleet) -> None:
         self._fleet = fleet
         self._names = InMemoryResolver(fleet.zones.values(), fleet.policy.fleet.clusters, fleet.random)
         super().__init__(vantage, fleet.paths, fleet.clock, fleet.random, resolver=self._names)

@@ -30,7 +30,7 @@ class FirstDeploy:
         self.fleet, self.user = fleet, SiteFleet(fleet)
 
     @classmethod
-    async def prepare(cls, *, probe: bool = True, with_old_name: bool = False) -> "FirstDeploy":
+    async def prepare(cls, *, probe: bool = True, with_old_name: bool = False) -> FirstDeploy:
         base = policy()
         hosts = (NEW, OLD) if with_old_name else (NEW,)
         application = replace(

@@ -53,7 +53,7 @@ class Warden:
         self._process.wait()
 
 
-def watch(lines: "object", end: Callable[[int], None]) -> None:
+def watch(lines: object, end: Callable[[int], None]) -> None:
     """Follow what the runner says until it says no more, then end what is left, the youngest first."""
     guarded: dict[int, None] = {}
     for line in lines:  # type: ignore[attr-defined]

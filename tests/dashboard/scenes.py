@@ -41,7 +41,7 @@ class Scene:
     rows: list[Any]
 
     @contextmanager
-    def reader(self) -> Iterator["Scene"]:
+    def reader(self) -> Iterator[Scene]:
         yield self
 
     def entries(self, *, after: int = 0, run: str | None = None, limit: int = 10_000) -> list[Any]:

@@ -24,7 +24,7 @@ class Machine:
     mounts: set[str]
 
     @classmethod
-    def now(cls) -> "Machine":
+    def now(cls) -> Machine:
         files = [Path("/proc/sys", name) for name in SYSCTLS]
         cgroups = [*Path("/sys/fs/cgroup").glob("*"), *Path("/sys/fs/cgroup").glob("*/*")]
         mounts = [line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines()]

@@ -24,12 +24,12 @@ class Traffic:
     requests: tuple[Request, ...]
 
     @classmethod
-    def read(cls, log: Path, since: float) -> "Traffic":
+    def read(cls, log: Path, since: float) -> Traffic:
         lines = log.read_text().split("\n")[:-1] if log.exists() else []
         requests = sorted((Request(**json.loads(line)) for line in lines), key=lambda request: request.at)
         return cls(since=since, requests=tuple(request for request in requests if request.at >= since))
 
-    def of(self, client: str) -> "Traffic":
+    def of(self, client: str) -> Traffic:
         return Traffic(since=self.since, requests=tuple(one for one in self.requests if one.client == client))
 
     @property

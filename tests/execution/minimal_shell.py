@@ -111,7 +111,7 @@ class TinyShell:
     epoch: int = 7
     crash_at: int | None = None
     luck: Callable[[str], str] = lambda what: "applied"
-    at_each_turn: Callable[["TinyShell"], None] = lambda shell: None
+    at_each_turn: Callable[[TinyShell], None] = lambda shell: None
     mono: float = NOW.mono
     points: int = 0
 

@@ -111,7 +111,7 @@ class Asked:
         change = replace(change, **self.change)
         return replace(intent, change=change, **self.intent), run
 
-    def spoilt(self, *, after: RecordSet) -> "Asked":
+    def spoilt(self, *, after: RecordSet) -> Asked:
         """The change says something else than the step."""
         change = self.zone_change["changes"][0]
         self.zone_change = {"changes": (replace(change, after=after),)}

@@ -22,7 +22,7 @@ CLUSTERS = ("north-1", "south-1", "west-1")
 class World:
     """A fleet that is healthy. `kubeconfig`: an administrator's, with a context for each cluster. `lose`: kills a region."""
 
-    lab: "LabProcesses | Desk"
+    lab: LabProcesses | Desk
     kubeconfig: Path
     lose: Callable[[], None]
 

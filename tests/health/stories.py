@@ -119,7 +119,7 @@ class Story:
             self.second()
         return self.judgement
 
-    def warm(self) -> "Story":
+    def warm(self) -> Story:
         """Until the warm-up is over and all is well."""
         self.run(self.policy.fleet.timing.rise + 1)
         assert self.judgement.warm_up is None

@@ -234,7 +234,7 @@ class World:
             f"not within {seconds:g} s; last: {[str(v.kind) for v in self.judgement.verdicts]}"
         )
 
-    def warm(self) -> "World":
+    def warm(self) -> World:
         """Past the warm-up, everything healthy."""
         self.until(lambda judgement: judgement.warm_up is None)
         self.run(2 * self.timing.interval_s)

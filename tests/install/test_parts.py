@@ -100,7 +100,7 @@ def test_the_image_has_run_time_packages_only(tmp_path: Path) -> None:
     bundle = tmp_path / "bundle"
     subprocess.run(["umoci", "unpack", "--image", failover_layout(), bundle], check=True)
     assert json.loads((bundle / "config.json").read_text())["process"]["user"]["uid"] == 65532
-    packages = {one.name for one in (bundle / "rootfs/usr/local/lib/python3.11/dist-packages").iterdir()}
+    packages = {one.name for one in (bundle / "rootfs/opt/python/lib/python3.15/site-packages").iterdir()}
     assert "failover" in packages
     assert not packages & {"pytest", "pip", "mypy", "scipy", "tests"}
     assert not (bundle / "rootfs/usr/bin/apt").exists()

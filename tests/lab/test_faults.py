@@ -138,7 +138,7 @@ def test_a_region_that_was_killed_or_frozen_returns_once(lab: LabProcesses) -> N
 # -- as a person types it ----------------------------------------------------------------------------------------------
 
 
-def failover(folder: Path, *arguments: str) -> "subprocess.CompletedProcess[str]":
+def failover(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [sys.executable, "-m", "failover", *arguments],
         cwd=folder,
@@ -150,7 +150,7 @@ def failover(folder: Path, *arguments: str) -> "subprocess.CompletedProcess[str]
     )
 
 
-def start(folder: Path, *arguments: str) -> "subprocess.Popen[str]":
+def start(folder: Path, *arguments: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [sys.executable, "-m", "failover", *arguments],
         cwd=folder,

@@ -48,7 +48,7 @@ def untouched(shop: Shop) -> bool:
     return answers(shop.lab, "shop") == HOME and all(wanted == 2 for wanted, _ in found.values())
 
 
-def start_by_hand(shop: Shop) -> "subprocess.Popen[str]":
+def start_by_hand(shop: Shop) -> subprocess.Popen[str]:
     """Another `failover run` over the same state and policies, without a listener."""
     command = [sys.executable, "-m", "failover", "run"]
     command += ["--state", str(shop.lab.state), "--policies", str(shop.lab.policies)]
@@ -57,7 +57,7 @@ def start_by_hand(shop: Shop) -> "subprocess.Popen[str]":
     )
 
 
-def ended(process: "subprocess.Popen[str]", seconds: float = 120.0) -> tuple[int, str]:
+def ended(process: subprocess.Popen[str], seconds: float = 120.0) -> tuple[int, str]:
     said, _ = process.communicate(timeout=seconds)
     return process.returncode, said
 

@@ -236,15 +236,15 @@ class World:
     failing_checks: dict[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
     uncovered_names: dict[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
 
-    def judge(self, cluster: str, kind: VerdictKind, **more: Any) -> "World":
+    def judge(self, cluster: str, kind: VerdictKind, **more: Any) -> World:
         self.verdicts[cluster] = verdict(cluster, kind, **more)
         return self
 
-    def hold(self, cluster: str, *states: WorkloadState, room: int = 100, age_s: float = 5.0) -> "World":
+    def hold(self, cluster: str, *states: WorkloadState, room: int = 100, age_s: float = 5.0) -> World:
         self.inventories[cluster] = inventory(cluster, *states, room=room, age_s=age_s)
         return self
 
-    def cordon(self, target: str) -> "World":
+    def cordon(self, target: str) -> World:
         self.cordons.append(Cordon(target=target, by="ada", reason="upgrade", at=WALL))
         return self
 
@@ -314,7 +314,7 @@ class World:
             self.judge(cluster, VerdictKind.DOWN)
         return self.plan(RunKind.EVACUATION, *clusters, **more)
 
-    def finished(self, done: Plan, *, run: str = "run-1", hours_ago: float = 1.0) -> "World":
+    def finished(self, done: Plan, *, run: str = "run-1", hours_ago: float = 1.0) -> World:
         """The plan was carried out: the world is as its steps leave it, and the displacement is remembered."""
         for step in done.steps:
             if step.kind == "scale":

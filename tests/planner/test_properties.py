@@ -54,7 +54,7 @@ class Scene:
     def plan(self) -> Plan:
         return plan(self.world.snapshot, self.world.policy, self.request)
 
-    def copy(self) -> "Scene":
+    def copy(self) -> Scene:
         """A scene whose world may be changed. What its lists and tables hold is frozen."""
         return replace(self, world=World(**{name: copy(held) for name, held in vars(self.world).items()}))
 

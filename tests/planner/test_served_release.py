@@ -50,7 +50,7 @@ class Delivered(World):
     def snapshot(self) -> Snapshot:
         return replace(super().snapshot, images=dict(self.tracker.histories))
 
-    def read(self, cluster: str, image: str, minutes_ago: float, **changes: Any) -> "Delivered":
+    def read(self, cluster: str, image: str, minutes_ago: float, **changes: Any) -> Delivered:
         seen = self.inventories[cluster]
         web = replace(seen.workloads[0], images=(("web", image),) if image else (), **changes)
         seen = self.inventories[cluster] = replace(seen, workloads=(web,))
@@ -66,7 +66,7 @@ class Delivered(World):
         doubt = "uncertain" if found.uncertain else "unproven" if found.unproven else "yes"
         return {False: "NO", None: "unknown", True: doubt}[found.survives]
 
-    def evacuated(self) -> "Delivered":
+    def evacuated(self) -> Delivered:
         self.finished(self.lose("west")).judge("west", VerdictKind.HEALTHY)
         return self
 

@@ -3,7 +3,7 @@
 import asyncio
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 
@@ -90,7 +90,7 @@ async def raw(handler: Handler, tls: ssl.SSLContext | None = None) -> AsyncItera
         writers.append(writer)
         try:
             await handler(reader, writer)
-        except (ConnectionError, asyncio.CancelledError):
+        except ConnectionError, asyncio.CancelledError:
             pass
 
     server = await asyncio.start_server(accepted, HOST, 0, ssl=tls)
@@ -98,9 +98,7 @@ async def raw(handler: Handler, tls: ssl.SSLContext | None = None) -> AsyncItera
         yield server.sockets[0].getsockname()[1]
     finally:
         for writer in writers:
-            # Debian 12's Python cannot abort a TLS connection that was closed twice.
-            with suppress(AttributeError):
-                writer.transport.abort()
+            writer.transport.abort()
         server.close()
         await server.wait_closed()
 

@@ -16,7 +16,7 @@ LINKS = {
 }
 """Each folder outside the Python package, with the link through which the package holds it."""
 PACKAGE_SOURCES = ("LICENSE", "README.md", "pyproject.toml", "failover", *LINKS)
-IMAGE_SOURCES = (*PACKAGE_SOURCES, "constraints.txt", "deploy/image")
+IMAGE_SOURCES = (*PACKAGE_SOURCES, ".python-version", "constraints.txt", "deploy/image")
 
 
 def git_files(*arguments: str) -> list[str]:

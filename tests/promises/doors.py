@@ -24,7 +24,7 @@ def inside(name: str, *modules: str) -> Any:
         try:
             place = module if module.startswith("tests.") else f"failover.{module}"
             return getattr(importlib.import_module(place), name)
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             continue
     raise LookupError(
         f"{name} is in none of {', '.join(modules)}: name its new module in tests/promises/doors.py"

@@ -22,7 +22,7 @@ class Message:
     body: bytes
 
     @classmethod
-    def of(cls, raw: bytes) -> "Message":
+    def of(cls, raw: bytes) -> Message:
         head, _, body = raw.partition(b"\r\n\r\n")
         return cls(first=head.split(b"\r\n")[0].decode(), head=head.decode(), body=body)
 

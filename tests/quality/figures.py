@@ -55,7 +55,7 @@ class Results:
     endured: tuple[Endured, ...]
 
     @classmethod
-    def of(cls, answers: Sequence[Any]) -> "Results":
+    def of(cls, answers: Sequence[Any]) -> Results:
         def kind(wanted: type) -> tuple[Any, ...]:
             return tuple(sorted((item for item in answers if isinstance(item, wanted)), key=_place))
 

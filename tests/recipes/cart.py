@@ -135,7 +135,7 @@ class Cart:
         self.fleet.wait_until_calm(with_standbys=True)
 
     @contextmanager
-    def writing(self) -> Iterator["Clients"]:
+    def writing(self) -> Iterator[Clients]:
         """Clients write from a calm fleet on. Afterwards the fleet is calm again, and both servers have the same data."""
         self.fleet.wait_until_calm(with_standbys=True)
         with ExitStack() as running:
@@ -155,7 +155,7 @@ class Clients:
         self.wait_for_writes(cart.east, client=self.add(cached=cart.east))
         self.wait_for_writes(cart.east)
 
-    def add(self, *, cached: Region | None = None, inside: Region | None = None) -> "Client":
+    def add(self, *, cached: Region | None = None, inside: Region | None = None) -> Client:
         """Starts a client. If it is `inside` a region, it is cut off with that region."""
         laptop = self._cart.fleet.laptop
         number = len(list(laptop.home.glob("writes-*.jsonl"))) + 1
@@ -169,7 +169,7 @@ class Clients:
         self._clients.append(Client(log))
         return self._clients[-1]
 
-    def wait_for_writes(self, region: Region, since: float = 0.0, client: "Client | None" = None) -> Write:
+    def wait_for_writes(self, region: Region, since: float = 0.0, client: Client | None = None) -> Write:
         """Waits for ten writes of one client in the region, by default by the DNS name. Returns the first."""
         writer = client or self.by_name
         self._cart.fleet.wait_for(f"writes in {region.name}", lambda: len(writer.writes(region, since)) >= 10)

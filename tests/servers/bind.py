@@ -107,7 +107,7 @@ class TsigKey:
     algorithm: str = "hmac-sha256"
 
     @classmethod
-    def generate(cls, name: str = "failover") -> "TsigKey":
+    def generate(cls, name: str = "failover") -> TsigKey:
         """Make a key with a fresh 256-bit secret."""
         return cls(name=name, secret=base64.b64encode(secrets.token_bytes(32)).decode("ascii"))
 
@@ -159,7 +159,7 @@ class BindServer:
         """The zone's serial here, or None where this server does not answer for the zone."""
         try:
             answer = self.query(apex, "SOA", timeout_s=READY_QUERY_TIMEOUT_S)
-        except (OSError, dns.exception.DNSException):
+        except OSError, dns.exception.DNSException:
             return None
         if not answer.flags & dns.flags.AA or not answer.answer:
             return None

@@ -204,7 +204,7 @@ class PlainServer:
         question.flags &= ~dns.flags.RD
         try:
             answer = dns.query.udp(question, self.address, port=self.port, timeout=READY_QUERY_TIMEOUT_S)
-        except (OSError, dns.exception.DNSException):
+        except OSError, dns.exception.DNSException:
             return None
         if not answer.flags & dns.flags.AA or not answer.answer:
             return None

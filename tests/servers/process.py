@@ -149,7 +149,7 @@ class Process:
         """Its resident memory, 0 where it is gone (Linux only)."""
         try:
             pages = int(Path(f"/proc/{self.pid}/statm").read_text().split()[1])
-        except (OSError, ServerFailed):
+        except OSError, ServerFailed:
             return 0
         return pages * os.sysconf("SC_PAGE_SIZE")
 

@@ -4,7 +4,6 @@ import asyncio
 import random
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
-from typing import TypeVar
 
 from failover.controller.app import BURSTS_EVERY_S
 from failover.controller.state.checks import Checks
@@ -19,7 +18,6 @@ from failover.probes import ProbeRunner, build_definitions
 from failover.probes.check_definitions import CheckBuilder
 from tests.support.policies import policy
 
-T = TypeVar("T")
 SHOP = ApplicationName("shop")
 PASSED = ProbeResult(outcome=Outcome.OK, latency_ms=20)
 SERVER_ERROR = ProbeResult(outcome=Outcome.SERVER_ERROR, latency_ms=20, detail="HTTP 503")
@@ -108,7 +106,7 @@ class _Prober:
         return replace(result, reached=cluster, leads_to=fleet.clusters) if definition.by_name else result
 
 
-def play_checks(story: Callable[[CheckedFleet], Awaitable[T]], make: Callable[[], CheckedFleet]) -> T:
+def play_checks[T](story: Callable[[CheckedFleet], Awaitable[T]], make: Callable[[], CheckedFleet]) -> T:
     """The story begins after half a minute without errors."""
 
     async def whole() -> T:

@@ -281,7 +281,7 @@ def test_no_push_reaches_more_than_the_platform_gave(field: str) -> None:
         assert not list(platform.gains(before, stored)), "as a stored push"
         try:
             accepted = review(bundle, push).result.policy
-        except (Refused, PolicyError):
+        except Refused, PolicyError:
             event("refused")
             return
         event("accepted")

@@ -31,7 +31,7 @@ REMOTE_LEADER_WAIT_S, REMOTE_EVERY_S = 40.0, 0.3
 class RunFollower:
     """Prints the new journal entries of one run. `waits_for`: returns what the run waits for now."""
 
-    def __init__(self, reader: "StoreReader", run: str, *, after: int, waits_for: Callable[[], str]) -> None:
+    def __init__(self, reader: StoreReader, run: str, *, after: int, waits_for: Callable[[], str]) -> None:
         self._reader, self.run, self._seen, self._waits_for = reader, run, after, waits_for
         self._formatter = JournalFormatter(lambda name: reader.entries(run=name))
         self._news_at = self._wrote_at = time.monotonic()
@@ -155,7 +155,7 @@ def is_leading(leader: dict[str, Any] | None) -> bool:
     return leader is not None and not leader["gone"] and leader["expires_wall"] > clock.now()
 
 
-def _waits_for(reader: "StoreReader", run: str) -> str:
+def _waits_for(reader: StoreReader, run: str) -> str:
     """Return what the run waits for, with the cause if one of its database members is not ready."""
     document = reader.document("status") or {}
     row: dict[str, Any] = next((item for item in document.get("runs", []) if item["id"] == run), {})
@@ -196,7 +196,7 @@ def _describe_lost_leader(run: str, leader: dict[str, Any] | None) -> str:
     return f"the leader, controller {leader['holder']} (process {leader['process']}), {word}: {orphaned_run_advice(run)}"
 
 
-def _run_named(reader: "StoreReader", name: str) -> "Run":
+def _run_named(reader: StoreReader, name: str) -> Run:
     from failover.execution.runs.fold import fold
     from failover.store.status_reading import entries_in
 
@@ -204,7 +204,7 @@ def _run_named(reader: "StoreReader", name: str) -> "Run":
     return run
 
 
-def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
+def outcome_of_run(reader: StoreReader, name: str, *, strict: bool) -> Row:
     """Compute a run's outcome from its journal entries, as plain data."""
     from failover.controller.status.run_rows import outcome_row
     from failover.execution.runs.outcome import outcome_of
@@ -213,7 +213,7 @@ def outcome_of_run(reader: "StoreReader", name: str, *, strict: bool) -> Row:
     return outcome_row(outcome_of(run.plan, run, strict=strict))
 
 
-def end_of_first_part(reader: "StoreReader", name: str, *, strict: bool) -> int:
+def end_of_first_part(reader: StoreReader, name: str, *, strict: bool) -> int:
     """Like `end_of_run`, for a run that another one continues. What that run does is not missing."""
     missing = outcome_of_run(reader, name, strict=strict)["missing"]
     if all(shortfall["code"] == STEP_WAITS for shortfall in missing):
@@ -221,7 +221,7 @@ def end_of_first_part(reader: "StoreReader", name: str, *, strict: bool) -> int:
     return end_of_run(reader, name, verb="", strict=strict)
 
 
-def end_of_run(reader: "StoreReader", name: str, *, verb: str, strict: bool) -> int:
+def end_of_run(reader: StoreReader, name: str, *, verb: str, strict: bool) -> int:
     """Say how a run ended. Returns the exit code; an aborted run is a success for `failover abort`."""
     outcome = outcome_of_run(reader, name, strict=strict)
     if verb == "abort" and outcome["state"] == "aborted":

@@ -26,7 +26,7 @@ def forecast(place: Place, domains: Sequence[str], *, pairs: bool) -> api.Data:
 
 
 def forecast_by(
-    place: Place, bundle: "Bundle | None", domains: Sequence[str] = (), *, pairs: bool = False
+    place: Place, bundle: Bundle | None, domains: Sequence[str] = (), *, pairs: bool = False
 ) -> api.Data:
     request = api.Surviving(domains=list(domains), pairs=pairs)
     if bundle is not None:  # an older controller refuses a field that it does not know
@@ -34,7 +34,7 @@ def forecast_by(
     return command(place, api.SURVIVABILITY, request, read_only=True)
 
 
-def _packed(place: Place, bundle: "Bundle") -> api.Data:
+def _packed(place: Place, bundle: Bundle) -> api.Data:
     """A forecast goes by what is deployed, so of the manifests it needs only the workloads' names."""
     from failover.cli.policy_source import fetch_policy
     from failover.model.codec import to_plain
@@ -50,7 +50,7 @@ def _packed(place: Place, bundle: "Bundle") -> api.Data:
     return packed
 
 
-def _named_folder(place: Place) -> "Bundle | None":
+def _named_folder(place: Place) -> Bundle | None:
     """None if the folder holds the policy that would be judged anyway."""
     from failover.cli.policy_source import fetch_policy, load_local_policy
     from failover.policy import load

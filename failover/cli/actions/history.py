@@ -32,7 +32,7 @@ def journal_head(place: Place) -> int:
         return reader.head()[0]
 
 
-def entries_about(place: Place, name: str) -> "list[JournalEntry]":
+def entries_about(place: Place, name: str) -> list[JournalEntry]:
     """Return the journal entries of the named run. For `last` or an unknown name, return those of the latest runs."""
     from failover.model.journal import RunOpened
     from failover.model.plan import RunKind
@@ -51,13 +51,13 @@ def entries_about(place: Place, name: str) -> "list[JournalEntry]":
             count *= 4
 
 
-def drill_entries(place: Place) -> "list[JournalEntry]":
+def drill_entries(place: Place) -> list[JournalEntry]:
     """Return the journal entries that record drills and the measured recovery from real outages."""
     with place.reader() as reader:
         return entries_in(reader, run=DRILLS)
 
 
-def objective_results_of(place: Place, runs: Iterable[str]) -> "tuple[ObjectiveResult, ...]":
+def objective_results_of(place: Place, runs: Iterable[str]) -> tuple[ObjectiveResult, ...]:
     """Compare the recovery from these runs' outages with the objectives. Empty if it was not measured."""
     from failover.execution.drills.report import incident_of, objective_results
 
@@ -81,7 +81,7 @@ def show_history(place: Place, limit: int, output: render.Format, since: datetim
         run_table(rows).write(wide=output is render.Format.WIDE)
 
 
-def find_run(entries: "Iterable[JournalEntry]", name: str) -> "Run":
+def find_run(entries: Iterable[JournalEntry], name: str) -> Run:
     """Find a run by name. `last` is the latest run, skipping pre-scaling runs if others exist.
 
     Raises Stop, listing the known runs, if none matches.
@@ -115,7 +115,7 @@ def choose_run(place: Place, name: str, states: Collection[str], described: str)
             return name
         runs = list(journal_state(reader).runs.values())
 
-    def is_routine(run: "Run") -> bool:
+    def is_routine(run: Run) -> bool:
         return run.plan.run_kind is RunKind.PREPARATION or run.plan.run_kind.about_addresses
 
     candidates = [run for run in runs if run.state.value in states]
@@ -154,7 +154,7 @@ def choose_run(place: Place, name: str, states: Collection[str], described: str)
     )
 
 
-def _last_relevant_run(runs: "list[Run]") -> "Run":
+def _last_relevant_run(runs: list[Run]) -> Run:
     """Return the run that `last` refers to: normally the newest one.
 
     If another run, such as a real evacuation, interrupted a drill, return that run rather than the drill's later failback.
@@ -168,8 +168,8 @@ def _last_relevant_run(runs: "list[Run]") -> "Run":
 
 
 def _report_entries(
-    place: Place, run: "Run", entries: "list[JournalEntry]"
-) -> "tuple[list[JournalEntry], list[JournalEntry]]":
+    place: Place, run: Run, entries: list[JournalEntry]
+) -> tuple[list[JournalEntry], list[JournalEntry]]:
     """Return the run's own entries, and those of the suspensions that preceded it."""
     from failover.store.address_runs import address_entries_near
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 PAGE = 500
 
 
-def newest_first(reader: "StoreReader") -> "Iterator[JournalEntry]":
+def newest_first(reader: StoreReader) -> Iterator[JournalEntry]:
     """Yield all journal entries, the newest first. Raises NoStore."""
     for end in range(reader.head()[0], 0, -PAGE):
         after = max(0, end - PAGE)
@@ -31,15 +31,13 @@ def newest_first(reader: "StoreReader") -> "Iterator[JournalEntry]":
             return
 
 
-def pages_after(reader: "StoreReader", after: int) -> "Iterator[list[JournalEntry]]":
+def pages_after(reader: StoreReader, after: int) -> Iterator[list[JournalEntry]]:
     while page := page_in(reader, after=after, limit=PAGE):
         yield page
         after = page[-1].sequence
 
 
-def latest_run_entries(
-    reader: "StoreReader", count: int, since: datetime | None = None
-) -> "list[JournalEntry]":
+def latest_run_entries(reader: StoreReader, count: int, since: datetime | None = None) -> list[JournalEntry]:
     """Return the entries needed to reconstruct the latest `count` runs, including recorded clock jumps, oldest first.
 
     `since`: stop at the first run that was opened earlier.
@@ -60,7 +58,7 @@ def latest_run_entries(
     return found[::-1]
 
 
-def entries_of_run(reader: "StoreReader", name: str) -> "list[JournalEntry]":
+def entries_of_run(reader: StoreReader, name: str) -> list[JournalEntry]:
     """The entries of one run, and the jumps of the clock between them; none if there is no such run."""
     from failover.model.journal import ClockJumped
 
@@ -75,7 +73,7 @@ def entries_of_run(reader: "StoreReader", name: str) -> "list[JournalEntry]":
     return sorted(found, key=lambda one: one.sequence)
 
 
-def journal_state(reader: "StoreReader") -> "JournalState":
+def journal_state(reader: StoreReader) -> JournalState:
     """Build the state from the checkpoint and later entries. Raises NoStore."""
     from failover.execution.journal.checkpoint import CHECKPOINT_KEY, state_in_data
     from failover.execution.journal.replay import replay

@@ -99,7 +99,7 @@ def simulate(
         return show_seed(_shrink_and_save(result, shrink=shrink, save=save), log=log, output=output)
     wanted, known, told = _pick_seeds(seeds, full_fleets), _read_unfixed(unfixed), 0
 
-    def progress(so_far: "Sweep", total: int) -> None:
+    def progress(so_far: Sweep, total: int) -> None:
         nonlocal told
         for one in so_far.failed[told:]:
             render.print_message(f"FAILED seed {one.seed}: {format_violation(one.violations[0])}")
@@ -126,7 +126,7 @@ def simulate(
     return exit_codes.ERROR if failed or (marks and found.below_the_mark()) else exit_codes.DONE
 
 
-def _read_unfixed(path: Path | None) -> "UnfixedFindings":
+def _read_unfixed(path: Path | None) -> UnfixedFindings:
     from failover.lab.simulation.unfixed import UnfixedError, UnfixedFindings, read_unfixed
 
     try:
@@ -193,7 +193,7 @@ def _min_duration_s(hours: float) -> float:
     return max(MIN_DURATION_S, hours * 3600)
 
 
-def _shrink_and_save(result: "Result", *, shrink: bool, save: Path | None, about: str = "") -> "Result":
+def _shrink_and_save(result: Result, *, shrink: bool, save: Path | None, about: str = "") -> Result:
     """With `shrink`, replay with the fewest faults that reproduce the worst finding. With `save`, save the seed to a file."""
     from failover.lab.simulation.player import play
     from failover.lab.simulation.saved_seed import saved_seed_of
@@ -227,7 +227,7 @@ def play_saved_seed(path: Path, *, log: bool, shrink: bool, save: Path | None, o
     return show_seed(result, log=log, output=output)
 
 
-def _save(path: Path, story: "SavedSeed") -> None:
+def _save(path: Path, story: SavedSeed) -> None:
     from failover.lab.simulation.saved_seed import write_saved_seed
 
     try:

@@ -71,7 +71,7 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
     return exit_codes.ERROR if failed else exit_codes.DONE
 
 
-def _is_controllers_policy(place: Place, result: "LoadResult") -> bool:
+def _is_controllers_policy(place: Place, result: LoadResult) -> bool:
     """Whether the live checks can use the controller's policy and credentials, because the folder holds the same."""
     from failover.cli.named_folder import differs_from_controller
 
@@ -86,7 +86,7 @@ def _is_controllers_policy(place: Place, result: "LoadResult") -> bool:
     return False
 
 
-def _live_problems(place: Place, result: "LoadResult", *, by_controller: bool) -> list[dict[str, Any]]:
+def _live_problems(place: Place, result: LoadResult, *, by_controller: bool) -> list[dict[str, Any]]:
     import asyncio
 
     from failover.cli.every_controller import live_problems, reported_problems
@@ -115,7 +115,7 @@ def _live_problems(place: Place, result: "LoadResult", *, by_controller: bool) -
     )
 
 
-def _manifest_rows(result: "LoadResult") -> list[dict[str, Any]]:
+def _manifest_rows(result: LoadResult) -> list[dict[str, Any]]:
     """A row for each application with manifests. `objects`: None where its files cannot be used."""
     return [
         {
@@ -171,7 +171,7 @@ def make_token(file: Path) -> None:
     )
 
 
-def _running_status(place: Place, policy: "Policy") -> "Status | None":
+def _running_status(place: Place, policy: Policy) -> Status | None:
     """The status of a controller that runs with this fleet, or None."""
     from failover.cli.actions.status import read_status
     from failover.status.times import is_current

@@ -15,6 +15,7 @@ from failover.cli.render import print_message
 from failover.model.api_answers import LoginIssuer
 from failover.model.text import one_line
 from failover.policy.issuer_document import DISCOVERY_PATH, endpoint_in, provider_url_problem
+from failover.tls_trust import client_context
 
 GRANT_TYPE = "urn:ietf:params:oauth:grant-type:device_code"
 POLL_S, SLOW_DOWN_S = 5.0, 5.0
@@ -30,7 +31,7 @@ def ask_person(provider: LoginIssuer) -> str:
     try:
         if problem := provider_url_problem(provider["url"]):
             raise ValueError(f"its `url` {problem}")
-        return _run_flow(provider, ssl.create_default_context(cadata=provider["ca"] or None))
+        return _run_flow(provider, client_context(cadata=provider["ca"] or None))
     except (ssl.SSLError, ValueError, TypeError) as error:
         why = describe_error(error) if isinstance(error, ssl.SSLError) else one_line(error, 400)
         raise Stop(exit_codes.ERROR, f"the sign-in at {name} has failed: {why}") from None

@@ -74,7 +74,7 @@ class _Direct(http.client.HTTPSConnection):
 
 
 class _Tunnel(_Direct):
-    """Sends CONNECT itself: `set_tunnel` of Python 3.11 omits `Host` and the brackets of an IPv6 address."""
+    """Sends CONNECT itself, to tell the proxy's failures from the controller's."""
 
     def __init__(
         self,
@@ -102,7 +102,7 @@ class _Tunnel(_Direct):
             plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             try:
                 status = self._request_tunnel(plain)
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 raise ProxyFailure(f"{name} gave no HTTP answer to CONNECT. {BYPASS_HINT}") from None
             if status // 100 != 2:
                 raise _refusal(name, status)

@@ -111,7 +111,7 @@ class Remote:
             one.connection.close()
         return {one.url: one.hello for one in lines}
 
-    def only(self, url: str, hello: api_answers.Hello) -> "Remote":
+    def only(self, url: str, hello: api_answers.Hello) -> Remote:
         """Return a client for only the controller at `url`, whether leader or standby."""
         found = Remote(replace(self.context, controllers=(url,), token=self._token))
         found._hello = hello
@@ -143,7 +143,7 @@ class Remote:
                 print_message(f"\n{attempt.unknown('you stopped waiting')}")
             raise
 
-    def _attempt(self, attempt: "_Attempts", path: str, body: bytes | None) -> tuple[Any] | None:
+    def _attempt(self, attempt: _Attempts, path: str, body: bytes | None) -> tuple[Any] | None:
         """Send the request once. Returns the answer in a tuple, or None if the caller should retry."""
         route, before = attempt.route, attempt.may_have_arrived
         try:
@@ -291,7 +291,7 @@ class Remote:
         method: str,
         path: str,
         body: bytes | None,
-        attempt: "_Attempts | None",
+        attempt: _Attempts | None,
     ) -> tuple[int, Any]:
         """Send one HTTP request, and return the status and the decoded answer."""
         headers = {

@@ -21,7 +21,7 @@ class RemoteReader:
     def __init__(self, remote: Remote, *, patient: bool) -> None:
         self._remote, self._patient = remote, patient
 
-    def __enter__(self) -> "RemoteReader":
+    def __enter__(self) -> RemoteReader:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -19,6 +19,7 @@ from failover.cli.client.proxy import connection_to
 from failover.cli.exit_codes import Stop
 from failover.model import api, api_answers
 from failover.model.text import one_line
+from failover.tls_trust import client_context
 
 TIMEOUT_S = 12.0
 """A controller may first have to fetch the provider's keys."""
@@ -34,8 +35,8 @@ NO_ANSWER = (OSError, HTTPException, ValueError, EOFError)
 def tls_for(context: ClientContext) -> ssl.SSLContext:
     """Raises Stop."""
     try:
-        return ssl.create_default_context(cadata=context.ca.encode("ascii", "replace").decode() or None)
-    except (ssl.SSLError, ValueError, TypeError):
+        return client_context(cadata=context.ca.encode("ascii", "replace").decode() or None)
+    except ssl.SSLError, ValueError, TypeError:
         raise Stop(
             exit_codes.ERROR, f"context {context.name}: {context.ca_source} is not a PEM certificate"
         ) from None
@@ -66,7 +67,7 @@ def request_json(
         data = response.read(ANSWER_BYTES_MAX)
     try:
         answer = json.loads(data)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         answer = None
     return response.status, answer if isinstance(answer, dict) else {}
 
@@ -163,9 +164,7 @@ def _github_token(audience: str) -> str:
         )
     url += ("&" if "?" in url else "?") + urlencode({"audience": audience})
     try:
-        status, answer = request_json(
-            url, ssl.create_default_context(), None, {"Authorization": f"Bearer {proof}"}
-        )
+        status, answer = request_json(url, client_context(), None, {"Authorization": f"Bearer {proof}"})
     except NO_ANSWER as error:
         why = "its settings are invalid" if isinstance(error, ValueError) else describe_error(error)
         raise Stop(exit_codes.ERROR, f"GitHub Actions gave no identity token: {why}") from None

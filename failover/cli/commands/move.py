@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import typer
 
@@ -35,7 +35,6 @@ from failover.cli.directories import Place, place_of
 from failover.cli.exit_codes import Stop
 from failover.model import api
 
-Q = TypeVar("Q", bound=api.OnRun)
 KINDS = ("evacuation", "drain", "failback", "steering")
 RunArgument = Annotated[
     str,
@@ -279,7 +278,7 @@ def approve(
     _act_on_run(api.APPROVE, api.Approving(run=run, reason=reason, hash=answer["hash"]), place, wait=wait)
 
 
-def _act_on_run(route: api.Route[Q], request: Q, place: Place, *, wait: bool) -> None:
+def _act_on_run[Q: api.OnRun](route: api.Route[Q], request: Q, place: Place, *, wait: bool) -> None:
     from failover.cli.actions.history import journal_head
     from failover.cli.client.sending import command
     from failover.cli.run_plan import finish

@@ -26,7 +26,7 @@ def read_authority(folder: Path) -> Authority | None:
         key = serialization.load_pem_private_key(data, None)
         if isinstance(key, ec.EllipticCurvePrivateKey):
             return Authority(key, x509.load_pem_x509_certificate(data))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         pass
     raise LocalFault(
         f"the CA's key file {folder / FILE} is damaged: restore it, or remove it and add --new-ca"

@@ -7,7 +7,6 @@ as the newest policy revision.
 import asyncio
 import json
 import sqlite3
-import ssl
 import tempfile
 import time
 from collections.abc import Collection, Iterator
@@ -32,6 +31,7 @@ from failover.store.copier import back_up
 from failover.store.reader import open_reader
 from failover.store.schema import FILE_NAME
 from failover.store.sqlite import SQLiteStore
+from failover.tls_trust import client_context
 from failover.web.protocol import SEED_PATH
 
 QUERY_TIMEOUT_S, UPLOAD_TIMEOUT_S = 5.0, 600.0
@@ -112,7 +112,7 @@ async def _add_policy(state: Path, policies: Path, revoked: Collection[str]) -> 
 
 def _seed_request(site: Site, ca: str, token: str, method: str, body: Any) -> dict[str, Any]:
     assert site.address is not None
-    tls = ssl.create_default_context(cadata=ca)
+    tls = client_context(cadata=ca)
     url = f"https://{host_and_port(site.address)}"
     with closing(connection_to(url, tls, UPLOAD_TIMEOUT_S if body else QUERY_TIMEOUT_S)) as connection:
         connection.request(method, SEED_PATH, body, {"Authorization": f"Bearer {token}"})

@@ -7,13 +7,13 @@ for each problem.
 
 import asyncio
 import json
-import ssl
 import sys
 from pathlib import Path
 from typing import Any
 
 from failover.model.connections import why_connection_failed
 from failover.model.errors import FailoverError, Unauthorized
+from failover.tls_trust import client_context
 
 TLS = Path("/etc/failover/tls")
 CONNECT_TIMEOUT_S = 8.0
@@ -28,7 +28,7 @@ def how_to_open(host: str, for_whom: str = "") -> str:
 
 
 async def _check_connection(what: str, host: str, port: int) -> str:
-    tls = ssl.create_default_context(cafile=TLS / "ca.crt")
+    tls = client_context(cafile=str(TLS / "ca.crt"))
     if (TLS / "tls.key").exists():
         tls.load_cert_chain(TLS / "tls.crt", TLS / "tls.key")
     try:

@@ -49,7 +49,7 @@ def read_record(state: Path, fleet: str) -> Record | None:
         return msgspec.json.decode(
             (installation_folder(state, fleet) / "record.json").read_bytes(), type=Record
         )
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None
 
 

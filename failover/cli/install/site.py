@@ -12,7 +12,7 @@ from collections.abc import Coroutine, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 import yaml
 
@@ -23,7 +23,6 @@ from failover.kube.joining.owner import FLEET_ANNOTATION, OwnedCluster, owners_c
 from failover.rendering.releases import NAMESPACE, RELEASE
 from failover.shipped import CHART
 
-T = TypeVar("T")
 Data = dict[str, Any]
 CORE, APPS = f"/api/v1/namespaces/{NAMESPACE}", f"/apis/apps/v1/namespaces/{NAMESPACE}"
 FAILOVER_SELECTOR = "labelSelector=app.kubernetes.io/part-of%3Dfailover"
@@ -57,7 +56,7 @@ def background_loop() -> asyncio.AbstractEventLoop:
     return loop
 
 
-def wait(work: Coroutine[Any, Any, T]) -> T:
+def wait[T](work: Coroutine[Any, Any, T]) -> T:
     return asyncio.run_coroutine_threadsafe(work, background_loop()).result()
 
 
@@ -92,7 +91,7 @@ class Site:
     values: Data = field(default_factory=dict)
 
     @classmethod
-    def open(cls, kubeconfig: str, context: str) -> "Site":
+    def open(cls, kubeconfig: str, context: str) -> Site:
         return cls(
             context=context,
             kubeconfig=kubeconfig,

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
@@ -36,7 +36,6 @@ from failover.model.reasons import if_rebuilt
 from failover.model.text import join_abbreviated, one_line, without_name
 from failover.rendering import load_rendered
 
-T = TypeVar("T")
 GrantRow = Mapping[str, Any]
 
 
@@ -165,7 +164,7 @@ def make_grants(grants: Grants) -> None:
         )
 
 
-def _run_in_each_cluster(
+def _run_in_each_cluster[T](
     targets: Sequence[GrantTarget], work: Callable[[OwnedCluster, GrantTarget], Awaitable[T]]
 ) -> list[T | TargetError]:
     """Run `work` in each cluster, a few at a time, and return each result or error."""

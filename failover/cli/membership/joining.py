@@ -208,7 +208,7 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
             result = await _write_with_best_probe(member, file, document, way_in, growth)
             try:
                 await grant_permissions(member, found, result, refused)
-            except (Stop, TargetError):
+            except Stop, TargetError:
                 restore(file, before)
                 raise
         await provide_token(member, found, result.policy)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def write_report(
-    made: dict[str, Any], objectives: "Sequence[ObjectiveResult]" = (), *, wide: bool = False
+    made: dict[str, Any], objectives: Sequence[ObjectiveResult] = (), *, wide: bool = False
 ) -> None:
     """Write the report for a person."""
     title = f"run {made['run']}: {run_kind_text(made['run_kind'])} of {made['domain']}, {state_of_run(made)}"
@@ -74,7 +74,7 @@ def _seconds(value: float | None) -> str:
     return "-" if value is None else f"{value:.2f}"
 
 
-def write_objectives(objectives: "Sequence[ObjectiveResult]", *, last: bool) -> None:
+def write_objectives(objectives: Sequence[ObjectiveResult], *, last: bool) -> None:
     """Write a table of objectives and measured results. `last`: add a column for the previous drill."""
     from failover.execution.drills import wording
 

@@ -29,7 +29,7 @@ WIDTH = 120
 
 
 def show_scenario(
-    name: str, script: "Script", result: "SimulatedScenarioResult", *, log: bool, output: render.Format
+    name: str, script: Script, result: SimulatedScenarioResult, *, log: bool, output: render.Format
 ) -> int:
     """Print the scenario's description, log and result, and return the exit code."""
     unmet = [f"at {second:g} s: {sentence}" for second, sentence in result.unmet]

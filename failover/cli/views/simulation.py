@@ -25,7 +25,7 @@ REQUEST_COLUMNS = ["FLEET", "SEEDS", "FAILED UNTOUCHED", "SAVED", "HARMED", "NET
 
 
 def sweep_summary(
-    found: "Sweep", known: "UnfixedFindings", faults: list[str], hours: float, fault_count: int | None = None
+    found: Sweep, known: UnfixedFindings, faults: list[str], hours: float, fault_count: int | None = None
 ) -> dict[str, Any]:
     """Summarise a sweep as plain data.
 
@@ -77,7 +77,7 @@ def sweep_summary(
     }
 
 
-def _requests_of_sweep(found: "Sweep") -> dict[str, Any]:
+def _requests_of_sweep(found: Sweep) -> dict[str, Any]:
     """The requests saved and harmed: by kind of fleet, in all fleets, and in each seed."""
     with_room = [balances for seed, balances in found.balances.items() if seed not in found.shedding]
     full = [balances for seed, balances in found.balances.items() if seed in found.shedding]
@@ -92,7 +92,7 @@ def _requests_of_sweep(found: "Sweep") -> dict[str, Any]:
     }
 
 
-def _requests_of_fleets(fleets: Sequence["Balances"]) -> dict[str, Any]:
+def _requests_of_fleets(fleets: Sequence[Balances]) -> dict[str, Any]:
     """The sums over these fleets. A ratio is None if it would divide by zero."""
     from failover.lab.simulation.judge.balance import total_of
 
@@ -108,14 +108,14 @@ def _requests_of_fleets(fleets: Sequence["Balances"]) -> dict[str, Any]:
     }
 
 
-def _requests_of_fleet(balances: "Balances") -> dict[str, Any]:
+def _requests_of_fleet(balances: Balances) -> dict[str, Any]:
     from failover.lab.simulation.judge.balance import total_of
 
     applications = {name: _requests(balance) for name, balance in balances.items()}
     return {**_requests(total_of(balances.values())), "applications": applications}
 
 
-def _requests(balance: "Balance") -> dict[str, float]:
+def _requests(balance: Balance) -> dict[str, float]:
     return {
         "failed_untouched": round(balance.untouched, 2),
         "failed": round(max(0.0, balance.failed), 2),
@@ -152,7 +152,7 @@ def _show_requests_of_sweep(requests: dict[str, Any]) -> None:
     render.table(REQUEST_COLUMNS, rows, wide=True)
 
 
-def _finding(one: "Violation") -> dict[str, Any]:
+def _finding(one: Violation) -> dict[str, Any]:
     return {
         "class": one.harm.value,
         "invariant": one.invariant,
@@ -162,7 +162,7 @@ def _finding(one: "Violation") -> dict[str, Any]:
     }
 
 
-def format_violation(one: "Violation") -> str:
+def format_violation(one: Violation) -> str:
     return f"{one} [{one.harm.words}]"
 
 
@@ -188,7 +188,7 @@ def _replay_command(seed: int, faults: list[str], hours: float, fault_count: int
     )
 
 
-def show_seed(result: "Result", *, log: bool, output: render.Format) -> int:
+def show_seed(result: Result, *, log: bool, output: render.Format) -> int:
     requests = _requests_of_fleet(result.balances)
     found = {
         "seed": result.seed,

@@ -28,7 +28,7 @@ def _show_manifests(rows: list[dict[str, Any]]) -> None:
             render.paragraph(text, indent="  ")
 
 
-def write_validation(found: dict[str, Any], policy: "Policy") -> None:
+def write_validation(found: dict[str, Any], policy: Policy) -> None:
     fleet = policy.fleet
     render.paragraph(
         f"{counted(len(found['files']), 'file')}, generation {policy.generation}: "

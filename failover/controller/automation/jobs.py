@@ -9,7 +9,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Generic, TypeVar
+from typing import TypeVar
 
 from failover.controller.automation.attempts import Attempts
 from failover.controller.decisions.open_run import open_on_verdicts, open_run
@@ -42,7 +42,7 @@ class Proposal:
     """The evidence for the journal. By default, the verdicts on the plan's source clusters."""
 
 
-class AutomationJob(ABC, Generic[Work]):
+class AutomationJob[Work](ABC):
     """One kind of run that automation opens, such as the repair of a zone. `Work` is what one run is about, such as that zone."""
 
     starts_at_once = True
@@ -67,7 +67,7 @@ class AutomationJob(ABC, Generic[Work]):
         """Return what to run of `allowed`, or None. `allowed` is the plan without the applications that the guards refused."""
         return None if allowed.is_empty else allowed
 
-    def refused(self, work: Work, refusals: Sequence[Refusal]) -> None:
+    def refused(self, work: Work, refusals: Sequence[Refusal]) -> None:  # noqa: B027
         """Called when the guards refuse the whole run. Does nothing by default, since `status` shows most jobs' pending work."""
 
 

@@ -46,7 +46,7 @@ UNPROBED_API_CONSEQUENCE = (
 
 
 async def check_live(
-    policy: Policy, seen: Status | None, manifests: Collection[Manifests], documents: "Documents"
+    policy: Policy, seen: Status | None, manifests: Collection[Manifests], documents: Documents
 ) -> list[Row]:
     """Run all checks, and return a row for each problem or warning. `seen` is the running controller's status, if any."""
     from failover.controller.diagnostics.database_checks import check_databases
@@ -121,7 +121,7 @@ def passed_sentence(policy: Policy) -> str:
 
 async def _check_clusters(
     policy: Policy,
-    clusters: "dict[ClusterName, KubeCluster]",
+    clusters: dict[ClusterName, KubeCluster],
     manifests: Collection[Manifests],
     *,
     alone: bool,
@@ -153,7 +153,7 @@ async def _check_clusters(
 
 
 async def _cluster_problems(
-    policy: Policy, name: ClusterName, cluster: "KubeCluster", manifests: Collection[Manifests]
+    policy: Policy, name: ClusterName, cluster: KubeCluster, manifests: Collection[Manifests]
 ) -> list[PermissionProblem]:
 
     async def read() -> ClusterInventory | str:
@@ -184,7 +184,7 @@ async def _cluster_problems(
     return [*found, *steps, *problems, *warnings]
 
 
-async def _missing_step_permissions(policy: Policy, cluster: "KubeCluster") -> list[PermissionProblem]:
+async def _missing_step_permissions(policy: Policy, cluster: KubeCluster) -> list[PermissionProblem]:
     from failover.kube.permissions.table import step_permissions
 
     try:
@@ -199,7 +199,7 @@ def _no_target(cluster: str, why: str) -> PermissionProblem:
 
 
 async def growth_warnings(
-    policy: Policy, name: ClusterName, config: "ClusterConfig"
+    policy: Policy, name: ClusterName, config: ClusterConfig
 ) -> list[PermissionProblem]:
     """Compares a cluster's `assumedFree` with the present limits of its node autoscaler."""
     from failover.kube.capacity.growth import describe_overestimate, find_growth

@@ -48,7 +48,7 @@ class ScratchRecordsGone(Conflict):
     """The scratch records do not exist. A newer selftest removes them before it creates its own."""
 
 
-async def _retry_if_throttled(request: Callable[[], Awaitable[T]]) -> T:
+async def _retry_if_throttled[T](request: Callable[[], Awaitable[T]]) -> T:
     """Repeat a request that the provider throttled, and so did not apply. The adapter's rate limiter provides the delay."""
     for _ in range(THROTTLED_MAX):
         with suppress(Throttled):

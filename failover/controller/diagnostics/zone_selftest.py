@@ -381,7 +381,7 @@ class _Selftest:
                     "so failover could overwrite a concurrent edit"
                 ),
             )
-        except (Conflict, FencedOff):
+        except Conflict, FencedOff:
             verdict = SelftestResult.HOLDS, "nothing was written"
         except Rejected as error:
             verdict = (

@@ -180,7 +180,7 @@ class StandbyDrill:
             try:
                 async with asyncio.timeout(LOOK_EVERY_S):
                     claims = await port.read_scratch_claims(template.namespace, step.job_name)
-            except (TargetError, TimeoutError):
+            except TargetError, TimeoutError:
                 sentences.append(
                     f"the scratch claims of Job {step.job_name} in {step.cluster} cannot be read"
                 )

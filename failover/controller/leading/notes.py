@@ -65,7 +65,7 @@ class Note:
     def vantage(self) -> str:
         return self.report.vantage if self.report else ""
 
-    def advantage_over(self, other: "Note") -> str:
+    def advantage_over(self, other: Note) -> str:
         """Returns why this controller should lead instead of the other, or "".
 
         Reaching vantages and clusters counts first, then usable zones. The ranking has no cycle, so controllers with different

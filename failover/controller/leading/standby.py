@@ -39,7 +39,7 @@ class Standby:
                     await self._catch_up()
             except StoreDoubt as error:
                 self._peers.unfit = str(error)  # a controller that cannot read an entry must not lead
-            except (StoreError, Conflict):
+            except StoreError, Conflict:
                 self.followed_at = None
             await context.ports.clock.sleep(FOLLOW_EVERY_S)
 

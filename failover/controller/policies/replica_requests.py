@@ -26,6 +26,6 @@ def _with_requests(manifest: Manifest, among: Manifests) -> Manifest:
     holders = (one for one in among.objects if one.ref == manifest.traits.template)
     try:
         requests = template_requests(json.loads(next(holders, manifest).body)["spec"]["template"]["spec"])
-    except (KeyError, TypeError, ValueError, msgspec.MsgspecError):
+    except KeyError, TypeError, ValueError, msgspec.MsgspecError:
         return manifest
     return replace(manifest, requests=requests)

@@ -101,7 +101,7 @@ def saved_confinement(state: Path) -> Confinement | None:
     """Return the confinement saved in the state directory, or None if its controller reads the policy from a folder."""
     try:
         return msgspec.json.decode((state / CONFINEMENT_FILE).read_bytes(), type=Confinement)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None
 
 

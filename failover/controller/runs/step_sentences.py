@@ -38,9 +38,7 @@ def describe_blocked(step: Step, why: str) -> str:
     return f"{step.application}{place}: blocked: {why}"
 
 
-def describe_step(
-    run: Run, step: Step, progress: StepProgress, world: "ObservedFleet | None"
-) -> Iterator[str]:
+def describe_step(run: Run, step: Step, progress: StepProgress, world: ObservedFleet | None) -> Iterator[str]:
     """What a step does or waits for. Times are absolute."""
     if isinstance(step, WaitReadyStep) and (step.rollout or step.soak_s):
         serves = ", and the version must serve" if step.targets and not step.soak_s else ""
@@ -82,7 +80,7 @@ def describe_step(
         yield f"changes zone {step.zone}"
 
 
-def _rollout_obstacle(run: Run, step: WaitReadyStep, world: "ObservedFleet") -> str:
+def _rollout_obstacle(run: Run, step: WaitReadyStep, world: ObservedFleet) -> str:
     """The end of a sentence that says why new pods cannot start, or else how far an unfinished rollout is; or ""."""
     rolling = [
         (cluster, state)
@@ -106,7 +104,7 @@ def why_pods_cannot_start(state: WorkloadState | None) -> str:
     return ""
 
 
-def _ready_of(step: WaitReadyStep, world: "ObservedFleet") -> int:
+def _ready_of(step: WaitReadyStep, world: ObservedFleet) -> int:
     """How many of the replicas that a step waits for were ready in the last inventory."""
     ready = 0
     for cluster, ref, count in step.targets:

@@ -39,7 +39,7 @@ class ChangeRate:
                 counts[target] = counts.get(target, 0) + len(times)
         return counts
 
-    def permits(self) -> "RateReservation":
+    def permits(self) -> RateReservation:
         """Returns an empty reservation, with which one batch of changes reserves its share of the rate limit."""
         return RateReservation(self._permitted)
 
@@ -62,7 +62,7 @@ class RateReservation:
             self._held[target] -= 1
             self._permitted[target] -= 1
 
-    def __enter__(self) -> "RateReservation":
+    def __enter__(self) -> RateReservation:
         return self
 
     def __exit__(

@@ -54,7 +54,7 @@ class FormerClusters:
             self._due[name] = mono + EVERY_S
             try:
                 self._left[name] = {one.ref for one in await cluster.read_workloads(refs) if one.wanted}
-            except (Unavailable, Throttled):
+            except Unavailable, Throttled:
                 return
             except TargetError:
                 self._left.pop(name, None)

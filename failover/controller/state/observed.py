@@ -8,7 +8,6 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from datetime import datetime
 from functools import partial
-from typing import TypeVar
 
 from failover.controller.ports import Ports
 from failover.controller.state.cron_jobs import with_cron_jobs
@@ -46,7 +45,6 @@ ZONE_RETRY_S, ZONE_RETRIES = 5.0, 24
 ZONE_QUIET_S = 2.0
 """A zone is read again this long after our last change there, so that the read does not compete with a run's changes."""
 NEVER = float("-inf")
-Name = TypeVar("Name", bound=str)
 NEEDS_A_PERSON = (LocalFault, Rejected)
 """Errors that do not end by themselves."""
 PROOF_S = 6.0
@@ -528,7 +526,7 @@ class ObservedFleet:
         self._folded[cluster] = (self.inventories[cluster], whole)
 
 
-def _add_or_discard(marked: set[Name], name: Name, holds: bool) -> None:
+def _add_or_discard[Name: str](marked: set[Name], name: Name, holds: bool) -> None:
     """Adds the name to the set if `holds`, else removes it."""
     (marked.add if holds else marked.discard)(name)
 

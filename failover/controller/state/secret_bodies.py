@@ -37,7 +37,7 @@ async def body_of(context: Context, ref: ObjectRef, api_version: str, digest: st
         try:
             async with asyncio.timeout(ANSWER_MAX_S):
                 found = await port.read_applied_secret(row, api_version)
-        except (TargetError, TimeoutError):
+        except TargetError, TimeoutError:
             continue  # another one may have it
         if found is not None:
             return found

@@ -46,7 +46,7 @@ async def _read_back(context: Context, cluster: ClusterName) -> None:
         async with asyncio.timeout(READ_BACK_S):
             rows = [row_without_uid(change) for _, change in waiting]
             states = await context.ports.clusters[cluster].find_objects(rows)
-    except (TargetError, TimeoutError):
+    except TargetError, TimeoutError:
         return  # the next check asks again
     identity = context.observed.identities.get(cluster, "")
     entries = [

@@ -98,7 +98,7 @@ class WorkloadLists:
             try:
                 rollouts = [one for one in groups.get((key[0], ROLLOUT, key[2]), ()) if one.is_rollout]
                 self._keep(key, await cluster.sibling_workloads(groups[key][0], rollouts))
-            except (Unavailable, Throttled):
+            except Unavailable, Throttled:
                 return
             except TargetError:
                 self._keep(key, None)

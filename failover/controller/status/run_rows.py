@@ -44,7 +44,7 @@ def recent_runs(runs: Sequence[Run]) -> list[Run]:
 
 
 def run_row(
-    run: Run, world: "ObservedFleet | None" = None, held: BlockedReasons = NOTHING_BLOCKED
+    run: Run, world: ObservedFleet | None = None, held: BlockedReasons = NOTHING_BLOCKED
 ) -> document.RunRow:
     """Returns the row of one run.
 
@@ -140,7 +140,7 @@ def outcome_row(outcome: RunOutcome) -> dict[str, Any]:
     return {**to_plain(outcome), "summary": outcome.summary}
 
 
-def waits_for(run: Run, world: "ObservedFleet | None", held: BlockedReasons) -> str:
+def waits_for(run: Run, world: ObservedFleet | None, held: BlockedReasons) -> str:
     """What a run does or waits for now; "" for one that has ended or is halted."""
     if run.state is RunState.AWAITING_APPROVAL:
         return f"waits for approval: `failover plan --run {run.id}`, then `failover approve {run.id}`"

@@ -60,7 +60,7 @@ def read_setting(settings: Path | None, name: str) -> str:
     """The text of one file in the settings folder; "" if it cannot be read."""
     try:
         return decode_text((settings / name).read_bytes()).strip() if settings else ""
-    except (OSError, NotText):
+    except OSError, NotText:
         return ""
 
 

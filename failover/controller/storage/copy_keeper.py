@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import ClassVar, Generic, TypeVar
+from typing import ClassVar, TypeVar
 
 from failover.controller.state.context import Context
 from failover.model.errors import Conflict, NotFound, StoreError, TargetError
@@ -29,7 +29,7 @@ CopyContent = tuple[tuple[Item, ...], int]
 
 
 @dataclass(slots=True, kw_only=True)
-class _ClusterCopy(Generic[Item]):
+class _ClusterCopy[Item]:
     """The state of the copy in one cluster's fence ConfigMap. `text`: None until this controller has read and adopted it."""
 
     text: str | None = None
@@ -43,7 +43,7 @@ class _ClusterCopy(Generic[Item]):
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
-class CopyKeeper(ABC, Generic[Item]):
+class CopyKeeper[Item](ABC):
     """Keeps one kind of copy current, never overwriting it unread. For the log, `about` names the copy and `item` its entries."""
 
     key: ClassVar[CopyKey]
@@ -110,7 +110,7 @@ class CopyKeeper(ABC, Generic[Item]):
                         await self._read(name, known)
                     if write and self._is_read(known):
                         await self._write(name, known)
-            except (Conflict, StoreError):
+            except Conflict, StoreError:
                 known.text = None
             except TargetError as error:
                 pause_s = RETRY_MISSING_S if isinstance(error, NotFound) else RETRY_S

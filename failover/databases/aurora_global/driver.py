@@ -9,7 +9,6 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
-from typing import Generic, TypeVar
 
 from failover.databases.aurora_global.description import AuroraDescription, member_state, pending_patches
 from failover.databases.aurora_global.lag import LagPoint, RecoveryPointEstimate, read_points, update_estimate
@@ -31,10 +30,8 @@ LAG_EVERY_S = 60.0
 """CloudWatch has one value a minute, and charges for each request."""
 LAG_WAIT_S = 1.0
 
-Answer = TypeVar("Answer")
 
-
-class CachedRequest(Generic[Answer]):
+class CachedRequest[Answer]:
     """Shares one request among callers and caches its result or error. A caller that gives up does not cancel the request."""
 
     def __init__(self, ask: Callable[[], Awaitable[Answer]], clock: Clock) -> None:

@@ -72,7 +72,7 @@ async def ask_instance(api: DirectRequests, namespace: str, pod: str, within_s: 
         return _from_error_response(pod, answer)
     try:
         return _from_status(pod, DECODER.decode(answer.body))
-    except (msgspec.MsgspecError, ValueError):
+    except msgspec.MsgspecError, ValueError:
         return Instance(detail=f"the status of the database instance {pod} cannot be read")
 
 
@@ -124,7 +124,7 @@ async def ask_all_instances(
         pods = {one["metadata"]["name"]: one for one in listed["items"]}
         placed = {name for name, one in pods.items() if one["spec"].get("nodeName")}
         ended = {name for name, one in pods.items() if _has_ended(one)}
-    except (KeyError, TypeError, AttributeError):
+    except KeyError, TypeError, AttributeError:
         return Instance(detail="its pods cannot be read")
     names = sorted(placed | {*settings.status.instance_names, settings.status.current_primary} - {*pods, ""})
     asked = await asyncio.gather(*(ask_instance(api, namespace, name, within_s) for name in names))

@@ -187,7 +187,7 @@ class CnpgSettings(CnpgShape):
             return None
         try:
             begins = parse_lsn(json.loads(base64.b64decode(token))["latestCheckpointREDOLocation"])
-        except (ValueError, KeyError, TypeError, AttributeError):
+        except ValueError, KeyError, TypeError, AttributeError:
             return None
         return None if begins is None else Handover(position=begins + 1, token=token)
 

@@ -2,7 +2,6 @@
 
 import base64
 import json
-import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -22,6 +21,7 @@ from failover.model.permit import Permit
 from failover.model.ports import Clock
 from failover.policy.certificates import read_certificates
 from failover.secret_files import read_private_file
+from failover.tls_trust import client_context
 
 TIMEOUT_S, CONNECT_S = 10.0, 3.0
 BODY_MAX = 1 << 20
@@ -42,7 +42,7 @@ class PatroniClient:
     def __init__(self, database: Database, clock: Clock) -> None:
         self._credentials_file, self._clock = database.credentials_file, clock
         bundle = read_certificates(database.ca_file)
-        self._tls: ssl.SSLContext | bool = ssl.create_default_context(cadata=bundle) if bundle else True
+        self._tls = client_context(cadata=bundle or None)
         self._session: aiohttp.ClientSession | None = None
         self._answered: set[str] = set()
 
@@ -77,7 +77,7 @@ class PatroniClient:
             raise LocalFault(
                 f"{why_connection_failed(error)}; set `caFile` to the CA that issued the certificate"
             ) from None
-        except (aiohttp.ClientConnectorDNSError, aiohttp.InvalidURL):
+        except aiohttp.ClientConnectorDNSError, aiohttp.InvalidURL:
             if url in self._answered:  # the lost region may have served that name
                 raise Unavailable(f"the host name of {url} no longer resolves") from None
             raise LocalFault(f"the host name of {url} cannot be resolved; check `urls`") from None
@@ -170,7 +170,7 @@ def _parse_json_object(name: str, path: str, answer: ApiResponse) -> dict[str, A
         raise Unavailable(f"{name} answers HTTP {answer.status} to the Patroni request GET {path}")
     try:
         found = json.loads(answer.body)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         found = None
     if not isinstance(found, dict):
         raise Unavailable(f"{name} did not return a valid Patroni response to GET {path}")

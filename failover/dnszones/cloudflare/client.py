@@ -127,7 +127,7 @@ def _reasons(response: Any) -> tuple[set[int], str]:
             one for error in response.json()["errors"] for one in (error, *(error.get("error_chain") or ()))
         )
         errors = {int(one["code"]): str(one["message"]).rstrip(".") for one in chained}
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         errors = {}
     reason = "; ".join(f"{message} (code {code})" for code, message in errors.items())
     return set(errors), reason[:300] or "no reason is given"

@@ -93,7 +93,7 @@ class ListedNames:
     """The policy's endpoints, excluding those found through the zone's records."""
 
     @classmethod
-    def of(cls, policy: Policy, zone: str) -> "ListedNames":
+    def of(cls, policy: Policy, zone: str) -> ListedNames:
         names = (name for application in policy.applications for name in application.dns if name.zone == zone)
         return cls(
             others=Steering(zone=zone, endpoints=endpoints_of(policy)),
@@ -102,7 +102,7 @@ class ListedNames:
             endpoints=endpoints_of(policy),
         )
 
-    def through(self, zone: Listed) -> "ListedNames":
+    def through(self, zone: Listed) -> ListedNames:
         """A copy in which routing records may also reach a cluster through another DNS name of this `zone`."""
         endpoints = with_indirect_endpoints(zone, self.endpoints) if self.steerings else self.endpoints
         return replace(

@@ -279,7 +279,7 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
         """
         try:
             self._api.change = await self._submit_with_retries(delta, require_permit)
-        except (Rejected, LocalFault):
+        except Rejected, LocalFault:
             if not hints.moved:
                 raise
             hints = replace(hints, moved={})

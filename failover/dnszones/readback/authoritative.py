@@ -76,7 +76,7 @@ async def verify_server(
 
 
 async def _verify(
-    asker: "NameServerClient",
+    asker: NameServerClient,
     name: str,
     wanted: Sequence[RecordSet],
     apex: dns.name.Name,
@@ -107,7 +107,7 @@ async def _verify(
     return ServerAnswer(server=name, answered=bool(differences), matches=False, serial=serial, detail=detail)
 
 
-async def _lags_behind(asker: "NameServerClient", expected: FenceRecord, apex: dns.name.Name) -> str:
+async def _lags_behind(asker: NameServerClient, expected: FenceRecord, apex: dns.name.Name) -> str:
     """Says how the server lags behind the change that wrote this fence, or "". Raises NameServerSilent, TargetError."""
     name, kind = fence_name(expected.application, apex), dns.rdatatype.TXT
     answer = await asker.ask(name, kind)
@@ -122,7 +122,7 @@ async def _lags_behind(asker: "NameServerClient", expected: FenceRecord, apex: d
 
 
 async def _compare_all(
-    asker: "NameServerClient", wanted: Sequence[RecordSet], apex: dns.name.Name
+    asker: NameServerClient, wanted: Sequence[RecordSet], apex: dns.name.Name
 ) -> tuple[list[str], list[str]]:
     """Queries the record sets, and returns messages about those that differ and about those that got no answer."""
     bound = asyncio.Semaphore(PARALLEL_PER_SERVER)
@@ -153,7 +153,7 @@ async def _compare_all(
     return differences, unanswered
 
 
-async def _compare(asker: "NameServerClient", record_set: RecordSet, apex: dns.name.Name) -> str:
+async def _compare(asker: NameServerClient, record_set: RecordSet, apex: dns.name.Name) -> str:
     """How the server's answer differs from a wanted record set, or ""."""
     if QuickQuestion.fits(record_set):
         plain = await asker.gives(QuickQuestion(absolute_name(record_set.name), record_set))
@@ -165,7 +165,7 @@ async def _compare(asker: "NameServerClient", record_set: RecordSet, apex: dns.n
 
 
 async def _compare_once(
-    asker: "NameServerClient", record_set: RecordSet, apex: dns.name.Name, *, by_udp: bool = True
+    asker: NameServerClient, record_set: RecordSet, apex: dns.name.Name, *, by_udp: bool = True
 ) -> str:
     name, kind = absolute_name(record_set.name), rdata_type(record_set.record_type)
     answer = await asker.ask(name, kind, by_udp=by_udp)
@@ -182,7 +182,7 @@ async def _compare_once(
     return ""
 
 
-async def read_serial(asker: "NameServerClient", apex: dns.name.Name) -> int:
+async def read_serial(asker: NameServerClient, apex: dns.name.Name) -> int:
     """Reads the zone's serial. Raises NameServerSilent, or TargetError if the server answers without serving the zone."""
     found = parse_rrset_answer(
         await asker.ask(apex, dns.rdatatype.SOA), apex, dns.rdatatype.SOA, apex, target=asker.target

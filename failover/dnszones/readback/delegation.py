@@ -143,7 +143,7 @@ async def _from_parent(
             return {}  # a private zone: our resolvers know no delegation below the root
         names = sorted(await _names(resolver, cut))
         found = await asyncio.gather(*(_addresses(resolver, name) for name in names))
-    except (dns.exception.DNSException, OSError):
+    except dns.exception.DNSException, OSError:
         return {}  # our resolvers do not know the parent
     addresses = sorted(set[str]().union(*found), key=lambda address: (":" in address, address))[:PARENTS_MAX]
     asked = (_referral(apex, address, timeout_s=timeout_s, port=port) for address in addresses)
@@ -159,7 +159,7 @@ async def _referral(
         answer, _ = await dns.asyncquery.udp_with_fallback(
             question, address, port=port, timeout=timeout_s, ignore_unexpected=True
         )
-    except (dns.exception.DNSException, OSError):
+    except dns.exception.DNSException, OSError:
         return {}
     for rrset in (*answer.authority, *answer.answer):
         if rrset.name == apex and rrset.rdtype == dns.rdatatype.NS:

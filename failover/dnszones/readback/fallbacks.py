@@ -114,7 +114,7 @@ async def exchange(zone: Zone, server: ZoneServer, query: dns.message.Message) -
         answer, _ = await dns.asyncquery.udp_with_fallback(
             query, server.address, port=server.port, timeout=zone.timeout_s
         )
-    except (dns.exception.DNSException, OSError):
+    except dns.exception.DNSException, OSError:
         return None
     return answer if answer.rcode() in (dns.rcode.NOERROR, dns.rcode.NXDOMAIN) else None
 
@@ -133,6 +133,6 @@ async def _resolve(zone: Zone, record: MemberRecord) -> AnsweredValues | None:
     try:
         async with asyncio.timeout(zone.timeout_s):
             found = await asyncio.get_running_loop().getaddrinfo(record.targets[0], None, family=family)
-    except (OSError, TimeoutError, UnicodeError):
+    except OSError, TimeoutError, UnicodeError:
         return None
     return frozenset(endpoint_key(str(one[4][0])) for one in found)

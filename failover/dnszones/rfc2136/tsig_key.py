@@ -66,7 +66,7 @@ def _key(name: str, algorithm: str, secret: str, origin: str) -> dns.tsig.Key:
         )
     try:
         raw = base64.b64decode(secret, validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise LocalFault(f"{origin}: the secret is not base64") from None
     if len(raw) < 16:
         raise LocalFault(f"{origin}: the secret has {len(raw) * 8} bits, and needs at least 128")

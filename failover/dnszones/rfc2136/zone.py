@@ -358,7 +358,7 @@ class RFC2136Zone(ZoneAdapter):
         try:
             async with asyncio.timeout((permit.expires_mono - self._mono()) / 2):
                 found = await self._ask_all([(name, dns.rdatatype.HTTPS) for name in names])
-        except (TargetError, TimeoutError):
+        except TargetError, TimeoutError:
             return []
         return [item.rrset for item in found if item.rrset is not None]
 

@@ -449,7 +449,7 @@ class Route53Zone(ProviderZone):
                         **start,
                     )
                 )
-            except (LocalFault, Rejected):
+            except LocalFault, Rejected:
                 return found
             for item in page.get("ResourceRecordSetProtections", ()):
                 if (key := (name_of(item["RecordName"]), item["RecordType"])) in keys:

@@ -94,7 +94,7 @@ def _parse_line(text: str) -> SavedBaseline:
             set_to=set_to,
             cluster=parts.get("cluster", ""),
         )
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise ValueError(text[:80]) from None
 
 

@@ -93,7 +93,7 @@ class TargetBaselines:
     unable: tuple[str, ...] = ()
     dials: tuple[Dial, ...] = later(())
 
-    def under(self, successors: Mapping[str, str]) -> "TargetBaselines":
+    def under(self, successors: Mapping[str, str]) -> TargetBaselines:
         """Returns a copy with the old keys replaced by their successors, also inside the JSON of `note`."""
         note = self.note
         for old, new in successors.items():

@@ -41,7 +41,7 @@ class RRsetAnswer:
         """The (name, type) pairs of `rrset` and `alias`, where present."""
         return tuple(_key(rrset) for rrset in (self.rrset, self.alias) if rrset is not None)
 
-    def only(self, own: Collection[tuple[dns.name.Name, dns.rdatatype.RdataType]]) -> "RRsetAnswer":
+    def only(self, own: Collection[tuple[dns.name.Name, dns.rdatatype.RdataType]]) -> RRsetAnswer:
         """Returns a copy with only the RRsets whose (name, type) is in `own`."""
         rrset, alias = (
             one if one is not None and _key(one) in own else None for one in (self.rrset, self.alias)

@@ -62,7 +62,7 @@ class DnsUdpSocket(asyncio.DatagramProtocol):
         found = await self.exchange(wire, is_answer, timeout_s=timeout_s)
         try:
             return dns.message.from_wire(found) if found is not None else None
-        except (dns.exception.DNSException, ValueError):
+        except dns.exception.DNSException, ValueError:
             return None
 
     async def exchange(
@@ -80,7 +80,7 @@ class DnsUdpSocket(asyncio.DatagramProtocol):
             self._transport.sendto(wire(number))
             async with asyncio.timeout(timeout_s):
                 return await answer
-        except (TimeoutError, OSError):
+        except TimeoutError, OSError:
             return None
         finally:
             self._waiting.pop(number, None)

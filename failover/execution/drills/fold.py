@@ -81,7 +81,7 @@ class DrillHistory:
         """The records of the policy's `Drill` with this name."""
         return tuple(one for one in self.drills if one.began.drill.name == name)
 
-    def after(self, entry: JournalEntry) -> "DrillHistory":
+    def after(self, entry: JournalEntry) -> DrillHistory:
         """Returns the history with one more journal entry applied."""
         event = entry.entry
         if isinstance(event, IncidentMeasured):

@@ -68,7 +68,7 @@ class ObjectiveResult:
     predicted_s: float = 0.0
     at_most: bool = False
     note: str = ""
-    last: "ObjectiveResult | None" = None
+    last: ObjectiveResult | None = None
     tested: bool = True
 
 

@@ -115,7 +115,7 @@ class GuardContext:
         """Region of a cluster, "" for one that left the policy."""
         return next((entry.region for entry in self.policy.fleet.clusters if entry.name == cluster), "")
 
-    def with_change_sent(self, target: str) -> "GuardContext":
+    def with_change_sent(self, target: str) -> GuardContext:
         """A copy that counts one more change to `target` against the rate limit (I12)."""
         return replace(
             self,

@@ -124,7 +124,7 @@ def state_in(text: str) -> JournalState | None:
         rest: SavedJournal = from_plain(SavedJournal, next(items))
         runs: list[Run] = [from_plain(Run, next(items)) for _ in range(count)]
         ledgers: list[ClusterLedger] = [from_plain(ClusterLedger, item) for item in items]
-    except (ValueError, TypeError, StopIteration):
+    except ValueError, TypeError, StopIteration:
         return None
     records: dict[WorkloadRef, dict[ClusterName, BaselineRecord]] = {}
     for one in rest.resting:

@@ -60,7 +60,7 @@ class Folded:
     recovered: tuple[RecoveredBaseline, ...] = ()
     """The workloads whose baseline records were recovered from the clusters after the journal was restored."""
 
-    def after(self, oldest: Sequence[Run], kept: Collection[RunId]) -> "Folded":
+    def after(self, oldest: Sequence[Run], kept: Collection[RunId]) -> Folded:
         """Returns a copy that also includes the runs in `oldest`. `kept`: the runs that stay in memory."""
         new = self.pending(oldest)
         records = fold_baselines(new, self.records) if new else self.records
@@ -73,7 +73,7 @@ class Folded:
         new = (run for run in runs if run.id not in self.runs)
         return [after_recovery(run, self.recovered) if run.id in overtaken else run for run in new]
 
-    def recovering(self, event: BaselinesRecovered, runs: Mapping[RunId, Run]) -> "Folded":
+    def recovering(self, event: BaselinesRecovered, runs: Mapping[RunId, Run]) -> Folded:
         """Returns a copy that includes all finished runs, and then the baselines recovered from a cluster's backup."""
         folded = self.after([run for run in runs.values() if run.state.final], runs)
         notes = recovered_by(event, [run for run in runs.values() if not run.state.final])
@@ -90,8 +90,8 @@ class RunHistory:
         self,
         runs: tuple[Run, ...],
         policy: Policy,
-        before: "RunHistory | None" = None,
-        folded: "Folded | None" = None,
+        before: RunHistory | None = None,
+        folded: Folded | None = None,
         suspensions: Suspensions | None = None,
     ) -> None:
         """`before`: the history that this one replaces. Runs that have not changed since keep their summaries."""
@@ -109,7 +109,7 @@ class RunHistory:
 
     def is_about(self, runs: tuple[Run, ...], policy: Policy) -> bool:
         """Whether the answers hold for these runs and this policy."""
-        same = len(self.runs) == len(runs) and all(map(is_, self.runs, runs))
+        same = len(self.runs) == len(runs) and all(map(is_, self.runs, runs, strict=False))
         return same and self.policy is policy
 
     @cached_property
@@ -237,7 +237,7 @@ class RunHistory:
         """Returns the baseline records after all runs, reusing the result for runs that ended earlier."""
         runs = self._folded.pending(self.runs)
         first, records = self._settled or ((), self._folded.records)
-        if len(first) > len(runs) or not all(map(is_, first, runs)):
+        if len(first) > len(runs) or not all(map(is_, first, runs, strict=False)):
             first, records = (), self._folded.records
         end = len(first)
         while end + 1 < len(runs) and (at := runs[end].closed_at) and at <= runs[end + 1].opened_at:

@@ -114,7 +114,7 @@ class BlockedStep:
     refused_mono: float | None = None
     blocked_s: float = 0.0
 
-    def again(self, refusal: Refusal, now_mono: float) -> "BlockedStep":
+    def again(self, refusal: Refusal, now_mono: float) -> BlockedStep:
         """Returns the state after one more refusal. Only time blocked by guards counts towards `BLOCKED_TIMEOUT_S`."""
         if refusal.code in MOMENTARY_REFUSALS:
             return replace(self, refusal=None)

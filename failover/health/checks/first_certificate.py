@@ -1,12 +1,8 @@
 """Reads the results for a new DNS name, whose certificate may be issued only once the name exists (as with ACME's HTTP-01)."""
 
-from typing import TypeVar
-
 from failover.model.checks import Answer, Certificate
 from failover.model.observation import Observation, Outcome, ProbeDefinition, ProbeKind, ProbeResult
 from failover.model.values import replace
-
-Result = TypeVar("Result", Observation, ProbeResult)
 
 
 def lacks_certificate(result: Observation | ProbeResult) -> bool:
@@ -49,7 +45,7 @@ def fails_behind_certificate(request: ProbeDefinition, result: ProbeResult) -> b
     return result.outcome is Outcome.SERVER_ERROR or (wrong_body and not request.has_secrets)
 
 
-def excused(result: Result) -> Result:
+def excused[Result: (Observation, ProbeResult)](result: Result) -> Result:
     """The result without its evidence against the certificate. It shows neither a failure nor a pass of HTTPS."""
     if result.answer and result.outcome is not Outcome.TLS:  # the check has fallen back to plain HTTP
         return replace(result, certificate=Certificate.NOT_ASKED)

@@ -30,10 +30,10 @@ class RequestTally(NamedTuple):
     def share(self) -> float:
         return self.failed / self.among if self.among else 0.0
 
-    def plus(self, other: "RequestTally") -> "RequestTally":
+    def plus(self, other: RequestTally) -> RequestTally:
         return RequestTally(self.failed + other.failed, self.among + other.among)
 
-    def minus(self, other: "RequestTally") -> "RequestTally":
+    def minus(self, other: RequestTally) -> RequestTally:
         return RequestTally(self.failed - other.failed, self.among - other.among)
 
 

@@ -18,7 +18,7 @@ class VantagePlaces:
     region_of_cluster: Mapping[ClusterName, str] = field(default_factory=dict)
 
     @staticmethod
-    def of(fleet: Fleet) -> "VantagePlaces":
+    def of(fleet: Fleet) -> VantagePlaces:
         inside = {
             entry.name: frozenset[str](one.name for one in fleet.vantages if one.region == entry.region)
             for entry in fleet.clusters

@@ -73,7 +73,7 @@ def _with_labels_of_pods(job: dict[str, Any]) -> dict[str, Any]:
     """Gives a Job without labels those of its pods. The server normally does this, but failover's own label would prevent it."""
     try:
         labels = job["metadata"].get("labels") or {**job["spec"]["template"]["metadata"]["labels"]}
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return job
     return {**job, "metadata": {**job["metadata"], "labels": labels}}
 

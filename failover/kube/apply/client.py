@@ -331,7 +331,7 @@ class ObjectClient:
             return applied_secret(await self._transport.get(resource.path(owned.ref)), owned)
         except NotFound:
             return None
-        except (KeyError, TypeError, AttributeError):
+        except KeyError, TypeError, AttributeError:
             sentence = f"{self._target}: {owned.ref} cannot be read (the API server's response is malformed)"
             raise Unavailable(sentence, target=self._target) from None
 

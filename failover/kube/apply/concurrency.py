@@ -2,16 +2,12 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TypeVar
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 CONCURRENCY_MAX = 8
 """Objects of one cluster that are read together."""
 
 
-async def map_concurrently(items: Sequence[T], work: Callable[[T], Awaitable[R]]) -> list[R]:
+async def map_concurrently[T, R](items: Sequence[T], work: Callable[[T], Awaitable[R]]) -> list[R]:
     """Runs `work` on each item, `CONCURRENCY_MAX` at a time, and returns the results in order. The first error cancels the rest."""
     found: dict[int, R] = {}
     waiting = iter(enumerate(items))

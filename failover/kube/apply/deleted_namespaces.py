@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from failover.kube.apply.discovery import ObjectGetter
 from failover.kube.connection.responses import Forbidden, MissingPermission
@@ -16,10 +16,9 @@ from failover.model.rbac import rules_of
 
 BOUND_WITHIN_S, BOUND_POLL_S = 2.0, 0.05
 """An API server authorizes from a cache, which gets a new binding a moment after it was stored."""
-T = TypeVar("T")
 
 
-async def detect_deleted_namespace(transport: ObjectGetter, namespace: str, request: Awaitable[T]) -> T:
+async def detect_deleted_namespace[T](transport: ObjectGetter, namespace: str, request: Awaitable[T]) -> T:
     """Awaits a request in a namespace. Raises NotFound in place of MissingPermission if the namespace is deleted or terminating."""
     try:
         return await request
@@ -67,7 +66,7 @@ class SpareRoleBinder:
         """Binds the namespace's spare role if needed, and returns whether that role exists. Raises TargetError."""
         try:
             role = await self._transport.get(spare_roles.role_path(namespace))
-        except (NotFound, Forbidden):
+        except NotFound, Forbidden:
             return False
         if await self._has_role_permissions(role, namespace):
             return True

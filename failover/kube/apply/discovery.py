@@ -119,7 +119,7 @@ class KindDiscovery:
                 )
                 for one in groups
             }
-        except (KeyError, TypeError):
+        except KeyError, TypeError:
             target = self._transport.target
             sentence = f"{target}: /apis did not return a list of API groups, so the cluster's resource kinds are unknown"
             raise Unavailable(sentence, target=target) from None
@@ -142,7 +142,7 @@ class KindDiscovery:
                 for row in found["resources"]
                 if "/" not in row["name"]
             }
-        except (KeyError, TypeError):
+        except KeyError, TypeError:
             target = self._transport.target
             raise Unavailable(
                 f"{target}: {prefix} did not return a list of resources, so its kinds are unknown",

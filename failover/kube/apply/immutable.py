@@ -57,7 +57,7 @@ def matches_ignoring_defaults(sent: Any, live: Any) -> bool:
     if isinstance(sent, dict) and isinstance(live, dict):
         return all(matches_ignoring_defaults(value, live.get(key)) for key, value in sent.items())
     if isinstance(sent, list) and isinstance(live, list):
-        return len(sent) == len(live) and all(map(matches_ignoring_defaults, sent, live))
+        return len(sent) == len(live) and all(map(matches_ignoring_defaults, sent, live, strict=False))
     return bool(sent == live or not (sent or live))
 
 

@@ -121,5 +121,5 @@ def defined_kinds(definition: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:
         spec = definition["spec"]
         kind, group = str(spec["names"]["kind"]), str(spec["group"])
         return tuple((f"{group}/{one['name']}", kind) for one in spec["versions"] if one.get("served"))
-    except (KeyError, TypeError, AttributeError):
+    except KeyError, TypeError, AttributeError:
         return ()

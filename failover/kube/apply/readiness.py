@@ -21,7 +21,7 @@ from failover.model.objects import ObjectRef, ObjectState, OwnedObject, Progress
 
 __all__ = ["StatusReader", "read_readiness", "readiness_of"]
 
-WatchLines = Callable[[str, float], AsyncGenerator[bytes, None]]
+WatchLines = Callable[[str, float], AsyncGenerator[bytes]]
 """Opens a watch for at most some seconds, and yields its lines."""
 ReadWhole = Callable[[str, Collection[str]], Awaitable[dict[str, dict[str, Any]]]]
 """Reads the list under a path, and returns the objects of these names."""

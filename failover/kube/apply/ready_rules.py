@@ -57,7 +57,7 @@ def readiness_of(ref: ObjectRef, item: Item) -> Readiness:
         if ref.is_custom:
             return custom_readiness(ref, item)
         return APPLIED if ref.kind in _KINDS_WITHOUT_RULE else READY
-    except (KeyError, TypeError, ValueError, AttributeError):
+    except KeyError, TypeError, ValueError, AttributeError:
         return Readiness(progress=Progress.UNKNOWN, detail="the object's status has an unexpected format")
 
 

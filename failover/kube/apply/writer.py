@@ -113,7 +113,7 @@ class ObjectWriter:
             )
         try:
             return replace(read_state(ref, item), differs=())
-        except (KeyError, TypeError, ValueError, AttributeError):
+        except KeyError, TypeError, ValueError, AttributeError:
             sentence = f"{self._target}: {ref} was applied, but the API server's response does not contain that object"
             raise OutcomeUnknown(sentence, target=self._target) from None
 
@@ -385,5 +385,5 @@ def _values(item: Mapping[str, Any]) -> Iterator[str]:
             if part == "data":
                 try:
                     yield base64.b64decode(text, validate=True).decode("utf-8", "replace")
-                except (binascii.Error, ValueError):
+                except binascii.Error, ValueError:
                     continue

@@ -34,7 +34,7 @@ def quantity(text: Any) -> Decimal:
     value = str(text)
     try:
         found = _number(value) if len(value) <= LENGTH_MAX else Decimal("NaN")
-    except (InvalidOperation, IndexError):
+    except InvalidOperation, IndexError:
         found = Decimal("NaN")
     if not found.is_finite() or not 0 <= found <= LARGEST:
         raise ValueError(f"{value[:LENGTH_MAX]!r} is not a quantity")

@@ -14,6 +14,7 @@ from pathlib import Path
 from failover.kube.connection.config import CERTIFICATE, Lifetime
 from failover.model.errors import LocalFault
 from failover.policy.text import NotText, decode_text
+from failover.tls_trust import client_context
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
 _KEY = re.compile(r"-----BEGIN ([A-Z0-9 ]*)PRIVATE KEY-----.+?-----END \1PRIVATE KEY-----", re.DOTALL)
@@ -109,13 +110,10 @@ def client_pair(certificate: bytes, key: bytes) -> tuple[str, str, Lifetime]:
 def tls_context(ca_pem: str, certificate_pem: str, key_pem: str) -> ssl.SSLContext:
     """A context that trusts what kubectl trusts. Raises LocalFault for certificates that cannot be used.
 
-    Any certificate of the bundle is an anchor, also an intermediate or the server's own. Certificates of old CAs that lack
-    a key identifier count too: Python 3.13 is stricter by default than Go and other Pythons.
+    Any certificate of the bundle is an anchor, also an intermediate or the server's own.
     """
     try:
-        context = ssl.create_default_context(cadata=ca_pem) if ca_pem else ssl.create_default_context()
-        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context = client_context(cadata=ca_pem or None)
         if certificate_pem:
             _load_pair(context, certificate_pem + key_pem)
     except (ssl.SSLError, ValueError) as error:

@@ -34,7 +34,7 @@ def plugin_of(
     try:
         environment = tuple((_text(item["name"]), _text(item["value"])) for item in section.get("env") or [])
         arguments = tuple(_text(item) for item in section.get("args") or [])
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         raise LocalFault(
             f"{place}: args must be a list of strings, and each env entry must have a name and a value that are strings"
         ) from None

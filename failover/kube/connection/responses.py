@@ -187,7 +187,7 @@ def _parse_status(text: bytes) -> tuple[str, str, tuple[FieldConflict, ...]]:
     try:
         found: Any = json.loads(text)
         return one_line(found.get("reason", "")), one_line(found.get("message", "")), _field_conflicts(found)
-    except (ValueError, AttributeError, TypeError):
+    except ValueError, AttributeError, TypeError:
         return "", one_line(text[:80].decode("utf-8", "replace")), ()
 
 
@@ -195,7 +195,7 @@ def _causes(text: bytes) -> tuple[tuple[str, str], ...]:
     try:
         causes = json.loads(text)["details"]["causes"]
         return tuple((one_line(str(one.get("field", ""))), str(one.get("message", ""))) for one in causes)
-    except (ValueError, KeyError, AttributeError, TypeError):
+    except ValueError, KeyError, AttributeError, TypeError:
         return ()
 
 

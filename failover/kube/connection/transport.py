@@ -307,7 +307,7 @@ class Transport:
     def _parse_object(self, method: str, path: str, text: bytes, *, write: bool = False) -> dict[str, Any]:
         try:
             found = json.loads(text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             found = None
         if not isinstance(found, dict):
             sentence = f"{method} {path.partition('?')[0]}: the answer is not a JSON object"

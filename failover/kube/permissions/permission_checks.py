@@ -230,7 +230,7 @@ async def _is_refused(transport: Transport, ref: WorkloadRef, manager: str) -> b
     path = f"{object_path(ref)}/scale?dryRun=All&fieldManager={manager}"
     try:
         await transport.send("PATCH", path, {}, content_type=MERGE)
-    except (FenceUnreadable, FencedOff):
+    except FenceUnreadable, FencedOff:
         return True
     except TargetError:
         return None

@@ -281,7 +281,7 @@ class Follower:
             self._unwatched = ""
         except Forbidden:
             self._unwatched = "watch nodes and pods"
-        except (Throttled, LocalFault, TooManyPods):
+        except Throttled, LocalFault, TooManyPods:
             raise
         except TargetError:
             if not self._failures and not any(self._misses.values()):

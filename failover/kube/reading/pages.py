@@ -7,15 +7,11 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 from weakref import WeakKeyDictionary
 
 from msgspec import Raw, Struct, json
 
 from failover.kube.reading.shapes import ApiShape
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 class _ListMetadata(Struct, gc=False, rename={"more": "continue", "version": "resourceVersion"}):
@@ -23,7 +19,7 @@ class _ListMetadata(Struct, gc=False, rename={"more": "continue", "version": "re
     version: str | None = None
 
 
-class _ListOf(ApiShape, Generic[T]):
+class _ListOf[T](ApiShape):
     items: list[T] | None
     kind: str | None = None
     metadata: _ListMetadata | None = None
@@ -44,7 +40,7 @@ class MalformedObject:
 
 
 @dataclass(frozen=True, slots=True)
-class ListPage(Generic[T]):
+class ListPage[T]:
     """One page of a list. `odd`: the objects that could not be decoded. `more`: the next page's token, "" on the last page.
     `version`: the list's resourceVersion, 0 if not numeric.
     """
@@ -55,7 +51,7 @@ class ListPage(Generic[T]):
     version: int = 0
 
 
-class PageDecoder(Generic[T]):
+class PageDecoder[T]:
     """Decodes pages of one kind of objects."""
 
     def __init__(self, kind: type[T]) -> None:
@@ -66,7 +62,7 @@ class PageDecoder(Generic[T]):
         """Decodes one page. Raises ValueError if the text is not a list of objects."""
         try:
             found = self._page.decode(text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return self._decode_individually(text)
         return ListPage(found.found(), (), _continue_token(found), _version(found))
 
@@ -96,11 +92,11 @@ class PageDecoder(Generic[T]):
 _RAW: json.Decoder[_ListOf[Raw]] = json.Decoder(_ListOf[Raw])
 
 
-def _continue_token(page: _ListOf[T]) -> str:
+def _continue_token[T](page: _ListOf[T]) -> str:
     return (page.metadata.more if page.metadata is not None else None) or ""
 
 
-def _version(page: _ListOf[T]) -> int:
+def _version[T](page: _ListOf[T]) -> int:
     return parse_resource_version(page.metadata.version if page.metadata is not None else None)
 
 
@@ -115,7 +111,7 @@ class _LoopTurnQueue:
     def __init__(self) -> None:
         self._waiting: deque[asyncio.Future[None]] = deque()
 
-    def add(self, turn: "asyncio.Future[None]") -> None:
+    def add(self, turn: asyncio.Future[None]) -> None:
         self._waiting.append(turn)
         if len(self._waiting) == 1:
             asyncio.get_running_loop().call_soon(self._next)
@@ -132,7 +128,7 @@ class _LoopTurnQueue:
 _TURNS: WeakKeyDictionary[asyncio.AbstractEventLoop, _LoopTurnQueue] = WeakKeyDictionary()
 
 
-async def run_in_own_iteration(work: Callable[[], R]) -> R:
+async def run_in_own_iteration[R](work: Callable[[], R]) -> R:
     """Runs `work` in an event loop iteration of its own.
 
     Pages of many clusters can arrive at once. Decoding them all in one iteration would delay the probes.

@@ -385,7 +385,7 @@ def _groups(refs: Sequence[WorkloadRef]) -> dict[str, WorkloadGroup]:
     return dict(found)
 
 
-def _fill(table: ObjectTable[T], page: ListPage[T]) -> None:
+def _fill[T](table: ObjectTable[T], page: ListPage[T]) -> None:
     for item in page.items:
         table.put(item)
     for odd in page.odd:

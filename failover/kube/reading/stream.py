@@ -9,7 +9,7 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing, suppress
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from msgspec import Raw, Struct, json
 
@@ -23,7 +23,6 @@ from failover.model.errors import TargetError, Throttled, Unavailable
 from failover.model.ports import Clock
 from failover.supervision import cancel_and_wait
 
-TableT = TypeVar("TableT", bound=ObjectTable[Any])
 NEVER = float("-inf")
 SHORT_WATCH_S = 3
 """An API server sends a bookmark about 2 s before the end of a watch, up to a second earlier or later, and none in a shorter watch."""
@@ -65,7 +64,7 @@ async def events(
             yield event, about.metadata or ObjectIdentity()
 
 
-class Stream(Generic[TableT]):
+class Stream[TableT: ObjectTable[Any]]:
     """Lists and watches one kind. `version`: where the next watch resumes; 0 if a new list is needed, until which the old table is
     kept and ages. The methods raise TargetError.
     """

@@ -51,7 +51,7 @@ class ObjectTable(Protocol[T]):
     def __len__(self) -> int: ...
 
 
-def count_mismatches(one: ObjectTable[T], other: ObjectTable[T]) -> int:
+def count_mismatches[T](one: ObjectTable[T], other: ObjectTable[T]) -> int:
     """Counts the objects that differ between two tables."""
     first, second = one.contents(), other.contents()
     return sum(first.get(key, one) != second.get(key, other) for key in first.keys() | second.keys())
@@ -175,7 +175,7 @@ class PodTable:
     def _malformed_row(self, key: Hashable, odd: MalformedObject) -> tuple[str, PodRequests]:
         try:
             spec = _PLACED.decode(odd.text).spec
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             self._odd[key] = (
                 f"a pod cannot be read ({odd.problem}), so its node may have less free capacity than reported"
             )
@@ -228,7 +228,7 @@ class PodTable:
 def _identity(odd: MalformedObject) -> ObjectIdentity:
     try:
         return _IDENTIFIED.decode(odd.text).metadata or ObjectIdentity()
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return ObjectIdentity()
 
 

@@ -95,7 +95,7 @@ class InNamespace(ApiShape):
 
 
 class ScopeSelector(ApiShape):
-    match_expressions: list["ScopeRequirement"] | None = None
+    match_expressions: list[ScopeRequirement] | None = None
 
 
 class ScopeRequirement(ApiShape):

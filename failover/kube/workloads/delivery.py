@@ -132,7 +132,7 @@ def _last_applied(marks: Mapping[str, str]) -> Mapping[str, Any] | None:
     """The `spec` that a client-side apply has noted; None without a note that can be read."""
     try:
         return dict(json.loads(marks[LAST_APPLIED])["spec"])
-    except (KeyError, ValueError, TypeError, RecursionError):
+    except KeyError, ValueError, TypeError, RecursionError:
         return None
 
 

@@ -115,7 +115,7 @@ class ReplicaReader:
                 )
             cause, reason, message, since = _not_ready_cause(pod, status, conditions)
             return replace(known, told=True, waits=(cause, intern(reason), intern(message)), since=since)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return known
 
     def _owner(self, metadata: PodMetadata, owners: list[OwnerReference]) -> WorkloadRef | None:

@@ -42,7 +42,7 @@ def state_after_scale(
         wanted = int((answer.get("spec") or {}).get("replicas") or 0)
         pods = int((answer.get("status") or {}).get("replicas") or 0)
         version = str((answer.get("metadata") or {}).get("resourceVersion", ""))
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         raise OutcomeUnknown(
             f"{change.cluster}: the answer to the scale request is not a Scale object", target=change.cluster
         ) from None

@@ -43,7 +43,7 @@ class RoutedName:
         checks = HealthCheckIds(every=every, off=OFF_CHECK, failing=frozenset({OFF_CHECK}))
         return steered_set(self.name, self.records, self.remembered, steering, checks)
 
-    def changed(self, change: RecordChange) -> "RoutedName | None":
+    def changed(self, change: RecordChange) -> RoutedName | None:
         """Return the records after a change. None if any routing record, weight, check or TXT line differs from the change's
         precondition.
         """

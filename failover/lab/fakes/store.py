@@ -56,7 +56,7 @@ class StoreDisk:
     torn: tuple[JournalEntry, ...] = ()
     torn_mono: float = 0.0
     install_id: str = "twin"
-    _synced: "StoreDisk | None" = None
+    _synced: StoreDisk | None = None
 
     def take(self, size: int) -> None:
         """Use `size` more bytes of disk space. Raises StoreUnavailable on a full disk without enough reserve."""
@@ -77,7 +77,7 @@ class StoreDisk:
         if self.lying and self._synced is None:
             self._synced = self.copy()
 
-    def synced(self) -> "StoreDisk":
+    def synced(self) -> StoreDisk:
         """The contents that would survive a power cut."""
         return self if self._synced is None else self._synced
 
@@ -88,7 +88,7 @@ class StoreDisk:
         self.journal += self.torn
         self.torn = ()
 
-    def copy(self) -> "StoreDisk":
+    def copy(self) -> StoreDisk:
         """A backup of the present contents."""
         return StoreDisk(
             documents=dict(self.documents),
@@ -98,7 +98,7 @@ class StoreDisk:
             install_id=self.install_id,
         )
 
-    def restore(self, backup: "StoreDisk") -> None:
+    def restore(self, backup: StoreDisk) -> None:
         """Restore a backup: journal, documents and lease are as they were then (I28)."""
         self.documents = dict(backup.documents)
         self.journal = list(backup.journal)

@@ -298,5 +298,5 @@ def _parse_continue_token(token: str) -> tuple[str, str]:
     try:
         position, version = json.loads(base64.urlsafe_b64decode(token))
         return str(position), str(int(version))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise ApiError(400, "BadRequest", "continue key is not valid") from None

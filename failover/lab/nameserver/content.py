@@ -154,7 +154,7 @@ class ZoneContent:
         soa.update_ttl(min(soa.ttl, int(soa[0].minimum)))
         return soa
 
-    def updated(self, message: dns.update.UpdateMessage) -> tuple[dns.rcode.Rcode, "ZoneContent"]:
+    def updated(self, message: dns.update.UpdateMessage) -> tuple[dns.rcode.Rcode, ZoneContent]:
         """Apply the whole update or nothing. Returns the answer code and the next version, which is this one if nothing
         changed.
         """
@@ -231,7 +231,7 @@ class ZoneContent:
         kept = old.rdatas if old is not None and kind != dns.rdatatype.CNAME else frozenset()
         records[(name, kind)] = RRset(ttl=rrset.ttl, rdatas=kept | set(rrset))
 
-    def _next_serial(self) -> "ZoneContent":
+    def _next_serial(self) -> ZoneContent:
         key = (self.apex, dns.rdatatype.SOA)
         serial = self.serial % 0xFFFFFFFF + 1  # RFC 1982: never 0
         soa = replace(self.records[key], rdatas=frozenset({self._soa.replace(serial=serial)}))

@@ -93,7 +93,7 @@ class Responder:
             message = self._parse(wire, faults)
         except _TsigFault as fault:
             return MessageResult(wire=_refuse_signature(wire, fault.error))
-        except (dns.exception.DNSException, ValueError, NotImplementedError):
+        except dns.exception.DNSException, ValueError, NotImplementedError:
             return MessageResult(wire=_header_only_answer(wire, dns.rcode.FORMERR))
         answer = dns.message.make_response(message, our_payload=1232)
         content: ZoneContent | None = None
@@ -122,7 +122,7 @@ class Responder:
     def _parse(self, wire: bytes, faults: Faults) -> dns.message.Message:
         try:
             message = dns.message.from_wire(wire, keyring=self._keys)
-        except (dns.message.UnknownTSIGKey, dns.tsig.BadKey, dns.tsig.BadAlgorithm):
+        except dns.message.UnknownTSIGKey, dns.tsig.BadKey, dns.tsig.BadAlgorithm:
             raise _TsigFault(dns.rcode.BADKEY) from None
         except dns.tsig.BadSignature:
             raise _TsigFault(dns.rcode.BADSIG) from None

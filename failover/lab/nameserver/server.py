@@ -52,7 +52,7 @@ class NameServer:
         self._connections: set[asyncio.Task[None]] = set()
         self._update_times: list[float] = []
 
-    def add_secondary(self, secondary: "NameServer", *, lag_s: float = 0.0) -> None:
+    def add_secondary(self, secondary: NameServer, *, lag_s: float = 0.0) -> None:
         """Add a secondary. It gets the present content at once, and every new version after `lag_s` seconds."""
         secondary.is_primary = False
         self._secondaries.append((secondary, lag_s))
@@ -158,7 +158,7 @@ class NameServer:
                 if answer is not None:
                     writer.write(len(answer).to_bytes(2, "big") + answer)
                     await writer.drain()
-        except (TimeoutError, asyncio.IncompleteReadError, OSError, asyncio.CancelledError):
+        except TimeoutError, asyncio.IncompleteReadError, OSError, asyncio.CancelledError:
             pass  # the client is idle or gone, or the server stops
         finally:
             self._connections.discard(task)

@@ -75,7 +75,7 @@ async def passes(check: HealthCheck, load_balancers: Mapping[str, LoadBalancer] 
         if config["Type"] == "TCP":
             return await _accepts_tcp(address, port)
         return await _answers_http(config, address, port)
-    except (aiohttp.ClientError, OSError, TimeoutError, ValueError):
+    except aiohttp.ClientError, OSError, TimeoutError, ValueError:
         return False
 
 

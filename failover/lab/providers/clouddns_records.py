@@ -180,5 +180,5 @@ def _check_values(values: Sequence[str], kind: str, *, where: str, quota: Mappin
     for value in values:
         try:
             dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.from_text(kind), value)
-        except (dns.exception.DNSException, ValueError):
+        except dns.exception.DNSException, ValueError:
             raise CloudDnsRefusal(400, "invalid", f"Invalid value for {where}.rrdata': '{value}'") from None

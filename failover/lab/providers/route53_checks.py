@@ -48,7 +48,7 @@ class HealthCheck:
         return {**dict(self.config), "Inverted": self.inverted, "Disabled": self.disabled}
 
     @classmethod
-    def of(cls, row: Mapping[str, Any]) -> "HealthCheck":
+    def of(cls, row: Mapping[str, Any]) -> HealthCheck:
         """Builds a health check from a dictionary in boto3's format."""
         settings = row.get("HealthCheckConfig") or {}
         return cls(
@@ -69,7 +69,7 @@ class HealthCheck:
             "HealthCheckVersion": self.version,
         }
 
-    def updated(self, request: Mapping[str, Any]) -> "HealthCheck | None":
+    def updated(self, request: Mapping[str, Any]) -> HealthCheck | None:
         """The check after an UpdateHealthCheckRequest. None if the request names another version."""
         if request.get("HealthCheckVersion", self.version) != self.version:
             return None
@@ -78,7 +78,7 @@ class HealthCheck:
         after = HealthCheck.of({**self.row(), "HealthCheckConfig": settings})
         return replace(after, version=self.version + 1, healthy=self.healthy)
 
-    def problem(self, others: Mapping[str, "HealthCheck"]) -> str | None:
+    def problem(self, others: Mapping[str, HealthCheck]) -> str | None:
         """The reason why Route 53 refuses this configuration, or None."""
         settings = self.settings
         kind = settings.get("Type", "")

@@ -95,7 +95,7 @@ class RRSet:
         return next(iter(self.location.values()), {})
 
     @classmethod
-    def of(cls, row: Mapping[str, Any]) -> "RRSet":
+    def of(cls, row: Mapping[str, Any]) -> RRSet:
         """Build a record set from a dictionary in boto3's format. Raises InvalidChange for incompatible fields."""
         given = {"AliasTarget", "TTL", "ResourceRecords"} & row.keys()
         if given not in ({"AliasTarget"}, {"TTL", "ResourceRecords"}):
@@ -156,7 +156,7 @@ class RRSet:
             **{name: value for name, value in optional.items() if value},
         }
 
-    def same(self, other: "RRSet") -> bool:
+    def same(self, other: RRSet) -> bool:
         """True if all fields are equal, as a deletion needs. The order of values does not matter."""
         mine, theirs = (replace(one, values=tuple(sorted(one.values))).row() for one in (self, other))
         return mine == theirs
@@ -286,7 +286,7 @@ def _problems(one: RRSet, *, apex: str) -> list[str]:
     for value in one.values:
         try:
             dns.rdata.from_text(dns.rdataclass.IN, dns.rdatatype.from_text(one.kind), value)
-        except (dns.exception.DNSException, ValueError):
+        except dns.exception.DNSException, ValueError:
             found.append(f"Invalid Resource Record: FATAL problem: {value!r}")
     return found
 

@@ -23,7 +23,7 @@ class Account:
     tokens: set[str] = field(default_factory=set)
 
     @classmethod
-    def generate(cls) -> "Account":
+    def generate(cls) -> Account:
         """Create an account with a new key."""
         return cls(key=rsa.generate_private_key(public_exponent=65537, key_size=2048))
 
@@ -51,7 +51,7 @@ class Account:
                 _decode(signature), f"{header}.{claims}".encode(), padding.PKCS1v15(), hashes.SHA256()
             )
             claim_set = json.loads(_decode(claims))
-        except (InvalidSignature, ValueError):
+        except InvalidSignature, ValueError:
             return None
         if not claim_set["iat"] - 60 <= time.time() <= claim_set["exp"]:
             return None

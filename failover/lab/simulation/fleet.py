@@ -104,35 +104,35 @@ class Shape:
     volumes: bool = False
     behaviour: Behaviour = PLAIN_BEHAVIOUR
 
-    def with_limits(self, *, share: float, short: bool) -> "Shape":
+    def with_limits(self, *, share: float, short: bool) -> Shape:
         """The same fleet with other limits, which its name shows."""
         words = (self.name, *(("by-tenths",) if share < 1 else ()), *(("short",) if short else ()))
         return replace(self, name="-".join(words), share=share, short=short)
 
-    def with_manifests(self) -> "Shape":
+    def with_manifests(self) -> Shape:
         """The same fleet with an application that people deploy."""
         return replace(self, name=f"{self.name}-deployed", deploys=True)
 
-    def with_parts(self) -> "Shape":
+    def with_parts(self) -> Shape:
         """The same fleet with an application of several workloads."""
         return replace(self, name=f"{self.name}-parts", parts=True)
 
-    def with_notifiers(self) -> "Shape":
+    def with_notifiers(self) -> Shape:
         """The same fleet with notifiers."""
         return self if self.notifies else replace(self, name=f"{self.name}-notified", notifies=True)
 
-    def with_steered_name(self) -> "Shape":
+    def with_steered_name(self) -> Shape:
         """The same fleet with a DNS name that has `steer: true`."""
         return replace(self, name=f"{self.name}-steered", steered=True)
 
-    def with_timetable(self) -> "Shape":
+    def with_timetable(self) -> Shape:
         """The same fleet with schedules, a time window and policy pushes. A fleet with manifests is returned unchanged."""
         return self if self.deploys else replace(self, name=f"{self.name}-scheduled", scheduled=True)
 
-    def with_drills(self) -> "Shape":
+    def with_drills(self) -> Shape:
         return replace(self, name=f"{self.name}-drilled", drilled=True)
 
-    def with_trait(self, trait: str) -> "Shape":
+    def with_trait(self, trait: str) -> Shape:
         """The same fleet with one of `TRAITS`. A `short` fleet gets no autoscalers, because it lacks the capacity."""
         fits = trait and not (trait == AUTOSCALED and self.short)
         return replace(self, name=f"{self.name}-{trait}", trait=trait) if fits else self

@@ -7,7 +7,6 @@ address's cluster does not serve the application, or has too few ready replicas 
 from collections import deque
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from failover.model.ids import ClusterName
 
@@ -18,7 +17,6 @@ RequestShares = Mapping[ClusterName | None, float]
 """By cluster, the share of an application's clients that go there. None: they get no address, or a foreign one."""
 
 UNRESOLVED: RequestShares = {None: 1.0}
-Target = TypeVar("Target")
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +31,7 @@ class LostSecond:
     least: Mapping[str, float]
 
 
-class Resolvers(Generic[Target]):
+class Resolvers[Target]:
     """The clients' DNS caches for one application. Each answer is kept for its TTL, and refreshes are spread evenly over that
     time.
     """

@@ -74,7 +74,7 @@ class Expect(_Strict):
     unsaid: list[str] = Field(default_factory=list)
 
     @model_validator(mode="after")
-    def _check_names(self) -> "Expect":
+    def _check_names(self) -> Expect:
         for name, kinds in self.verdicts.items():
             if name not in CLUSTERS | REGIONS:
                 raise ValueError(f"there is no cluster or region {name!r}")
@@ -106,7 +106,7 @@ class TimelineEntry(_Strict):
     expect: Expect | None = None
 
     @model_validator(mode="after")
-    def _check_entry_kind(self) -> "TimelineEntry":
+    def _check_entry_kind(self) -> TimelineEntry:
         if sum(item is not None for item in (self.fault, self.command, self.expect)) != 1:
             raise ValueError("a timeline entry must have exactly one of `fault`, `command` and `expect`")
         if self.fault is not None and self.fault not in KINDS:
@@ -158,7 +158,7 @@ class Script(_Strict):
     expect: Expect
 
     @model_validator(mode="after")
-    def _require_expectation(self) -> "Script":
+    def _require_expectation(self) -> Script:
         if not self.expect.model_fields_set:
             keys = ", ".join(map(_kebab, Expect.model_fields))
             raise ValueError(f"`expect` is empty, so the scenario could not fail; set at least one of {keys}")

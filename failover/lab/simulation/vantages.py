@@ -43,7 +43,7 @@ class VantageState:
     region: str
     boot: int = 1
     reports: int = 0
-    probing: "Probing | None" = None
+    probing: Probing | None = None
     faults: Layers = field(default_factory=Layers)
 
 

@@ -47,7 +47,7 @@ class Outlook:
         judgement: Judgement,
         suspensions: Collection[Suspension],
         now: Now,
-    ) -> "Outlook":
+    ) -> Outlook:
         """The outlook with these measurements. `suspensions`: the application's latest.
 
         A fault is a cluster's own if its API server is down too, or if it began before another cluster's clients came.
@@ -82,7 +82,7 @@ class Outlook:
         return self.clients.baseline_shares(self.baseline)
 
     @property
-    def cautious(self) -> "Outlook":
+    def cautious(self) -> Outlook:
         """The same facts, if a load that was not measured is as high as it may be."""
         return replace(
             self, needs={ref: replace(need, load=need.load.cautious) for ref, need in self.needs.items()}

@@ -40,7 +40,7 @@ class ReplicaLoad:
         return min(Fraction(1), self.utilisation * GUESS_ERROR)
 
     @property
-    def cautious(self) -> "ReplicaLoad":
+    def cautious(self) -> ReplicaLoad:
         return replace(self, utilisation=self.cautious_utilisation)
 
 

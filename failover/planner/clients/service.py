@@ -113,7 +113,7 @@ class Service:
         # Pooled replicas serve like those of a single cluster.
         return 1 - estimate(self.divisions or [{ClusterName(""): Fraction(1)}], [supply], {}).failing
 
-    def starved(self, before: "Service | None" = None) -> dict[ClusterName, int]:
+    def starved(self, before: Service | None = None) -> dict[ClusterName, int]:
         """Return the clusters with too few replicas for their clients, each with the minimum that it needs.
 
         With `before`, a cluster is listed only if it gets worse. A cluster that had no clients need not serve its new ones

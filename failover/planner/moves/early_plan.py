@@ -49,7 +49,7 @@ class EarlyPlan:
         if _records(before) != _records(snapshot):
             return "a DNS record has changed, or its zone could not be read"
         if _fresh_clusters(before, policy) != _fresh_clusters(snapshot, policy) or not all(
-            map(_inventory_still_valid, before.inventories, snapshot.inventories)
+            map(_inventory_still_valid, before.inventories, snapshot.inventories, strict=False)
         ):
             return "a cluster's inventory has changed"
         if _baselines_and_writers(before) != _baselines_and_writers(snapshot):
@@ -117,7 +117,7 @@ def _inventory_still_valid(before: ClusterInventory, after: ClusterInventory) ->
         (before.uid, before.unread, before.cron_jobs, len(before.workloads))
         == (after.uid, after.unread, after.cron_jobs, len(after.workloads))
         and after.nodes_ready >= before.nodes_ready
-        and all(map(_workload_still_valid, before.workloads, after.workloads))
+        and all(map(_workload_still_valid, before.workloads, after.workloads, strict=False))
     )
 
 

@@ -96,7 +96,7 @@ class PlacementRequest:
     shed_limit: ShedLimit | None = None
     """None: other applications may shed for all lost replicas."""
 
-    def with_minimums(self, least: Mapping[ClusterName, int]) -> "PlacementRequest":
+    def with_minimums(self, least: Mapping[ClusterName, int]) -> PlacementRequest:
         """Return a copy in which each cluster gets at least its count in `least`, as far as its maximum allows."""
         raised = {
             name: (replace(rule, min_replicas=min(least[name], rule.max_replicas or least[name])), state)

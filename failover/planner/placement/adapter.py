@@ -60,7 +60,7 @@ class JointPlacement:
         default_factory=dict
     )
     findings: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    solution: "ArraySolution | None" = None
+    solution: ArraySolution | None = None
     on_new_nodes: Mapping[str, Mapping[ClusterName, int]] = field(default_factory=dict)
     """Those of the added replicas that need nodes which do not exist yet."""
     spares_new_nodes: bool = False
@@ -114,7 +114,7 @@ def _place(
     )
 
 
-def _solve(asked: joint.EngineProblem) -> "ArraySolution":
+def _solve(asked: joint.EngineProblem) -> ArraySolution:
     from failover.planner.placement.engine.solve_cache import solve_cached
 
     return solve_cached(asked)
@@ -122,7 +122,7 @@ def _solve(asked: joint.EngineProblem) -> "ArraySolution":
 
 def _solve_on_nodes(
     asked: joint.EngineProblem, lost: Sequence[PlacementRequest], free: FreeCapacity
-) -> "ArraySolution":
+) -> ArraySolution:
     """Solves the problem, and solves again with lower maximums while the workloads together do not fit the nodes."""
     solution = _solve(asked)
     for _ in range(ROUNDS_MAX):
@@ -416,7 +416,7 @@ def _may_shrink(fleet: FleetView, workload: Workload) -> bool:
 
 
 def _sheds(
-    fleet: FleetView, solution: "ArraySolution", by_key: Mapping[str, PlacementRequest]
+    fleet: FleetView, solution: ArraySolution, by_key: Mapping[str, PlacementRequest]
 ) -> dict[ApplicationName, tuple[Shed, ...]]:
     """Returns the sheds, keyed by the application that needs the capacity.
 
@@ -450,7 +450,7 @@ def _sheds(
 
 
 def _placed_elsewhere(
-    solution: "ArraySolution",
+    solution: ArraySolution,
     victims: Sequence[PlacementRequest],
     sheds: Mapping[ApplicationName, tuple[Shed, ...]],
 ) -> dict[ApplicationName, tuple[tuple[PlacementRequest, ClusterName, int], ...]]:
@@ -470,7 +470,7 @@ def _placed_elsewhere(
     return {name: tuple(rows) for name, rows in found.items()}
 
 
-def _findings(solution: "ArraySolution") -> dict[str, tuple[str, ...]]:
+def _findings(solution: ArraySolution) -> dict[str, tuple[str, ...]]:
     """Returns the engine's messages, grouped by their subject."""
     found: dict[str, list[str]] = {}
     for item in solution.findings:

@@ -97,11 +97,11 @@ class Move:
         """The replicas that the floor is a share of."""
         return self.served.demand if self.served is not None else self.loss.demand
 
-    def serving(self, served: Service) -> "Move":
+    def serving(self, served: Service) -> Move:
         """Returns a copy that counts only the replicas that clients reach."""
         return replace(self, credited=tuple(sorted(served.ready.items())), served=served)
 
-    def without(self, clusters: frozenset[ClusterName]) -> "Move":
+    def without(self, clusters: frozenset[ClusterName]) -> Move:
         """Returns a copy that counts no ready replicas in these clusters."""
         return replace(self, credited=tuple(row for row in self.credited if row[0] not in clusters))
 

@@ -54,7 +54,7 @@ class Clients:
     """Results by their arguments. A plan asks for the same shares several times for each workload."""
 
     @property
-    def observed(self) -> "Clients":
+    def observed(self) -> Clients:
         """The same, with the `shares` that name servers really give. Plans aim at the weights, since health checks come and go."""
         return replace(self, as_observed=True) if self.withheld else self
 
@@ -63,7 +63,7 @@ class Clients:
         """The time over which clients follow a change."""
         return max((held.ttl or name.ttl for name, held in self.names.items()), default=0)
 
-    def after(self, changes: Iterable[tuple[ZoneName | None, RecordChange]]) -> "Clients":
+    def after(self, changes: Iterable[tuple[ZoneName | None, RecordChange]]) -> Clients:
         """Returns the state after these record changes, which may send clients to a destination outside the fleet."""
         changed = {(zone, change.after.key): change.after for zone, change in changes}
         if not changed:

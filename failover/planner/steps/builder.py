@@ -74,7 +74,7 @@ class Resize:
     @classmethod
     def of(
         cls, cluster: ClusterName, state: WorkloadState, after: int, reason: str, needs: Iterable[StepId] = ()
-    ) -> "Resize":
+    ) -> Resize:
         """The change from the workload's present state."""
         return cls(
             cluster=cluster,

@@ -54,7 +54,7 @@ class WorkloadReplicas:
     def at(self, cluster: ClusterName) -> ClusterReplicas:
         return self.clusters.get(cluster, _NO_REPLICAS)
 
-    def with_baseline(self, baseline: Mapping[ClusterName, int]) -> "WorkloadReplicas":
+    def with_baseline(self, baseline: Mapping[ClusterName, int]) -> WorkloadReplicas:
         """Returns a copy with a new baseline in these clusters."""
         changed = {name: structs.replace(self.at(name), resting=number) for name, number in baseline.items()}
         return replace(self, clusters={**self.clusters, **changed})

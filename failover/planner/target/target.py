@@ -79,7 +79,7 @@ class Target:
         """The replicas to add there; below 0 for those to remove."""
         return self.goal[cluster] - self.replicas.at(cluster).current if cluster in self.goal else 0
 
-    def copy(self) -> "Target":
+    def copy(self) -> Target:
         return replace(self, goal=dict(self.goal), no_room=dict(self.no_room))
 
 

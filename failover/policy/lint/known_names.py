@@ -64,7 +64,7 @@ class KnownNames:
     @classmethod
     def of(
         cls, fleet: Parsed | None, zones: Iterable[Parsed], broken: Sequence[MarkedDocument]
-    ) -> "KnownNames":
+    ) -> KnownNames:
         """Collects names from valid and broken documents."""
         domains, zones = _domains(fleet, broken), list(zones)
         named = [marked.get("metadata", "name") for marked in broken if marked.get("kind") == "DNSZone"]

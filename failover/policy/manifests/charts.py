@@ -54,7 +54,7 @@ def _resolve_file(start: Path, name: str) -> Path | None:
     try:
         path = start / name
         return path.parent.resolve() / path.name if path.is_file() else None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 
@@ -66,7 +66,7 @@ def find_external_schema_ref(files: Iterable[Path]) -> Path | None:
                 with path.open("rb") as file:
                     if any(_has_external_ref(text) for text in _schemas(path.name, file)):
                         return path
-            except (OSError, EOFError, tarfile.TarError, zlib.error):
+            except OSError, EOFError, tarfile.TarError, zlib.error:
                 return path  # it may hold one
     return None
 
@@ -95,6 +95,6 @@ def _has_external_ref(text: bytes) -> bool:
 
     try:
         json.loads(text, object_pairs_hook=look)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         pass  # Helm says what is wrong with it
     return any(found)

@@ -151,7 +151,7 @@ def _last_applied(data: ExportedFields) -> ExportedFields | None:
     """The object as `kubectl apply` sent it; None if it was made otherwise."""
     try:
         found = json.loads(_mapping_at(data, "metadata", "annotations")[_LAST_APPLIED])
-    except (KeyError, TypeError, ValueError, RecursionError):
+    except KeyError, TypeError, ValueError, RecursionError:
         return None
     return found if isinstance(found, dict) else None
 

@@ -118,7 +118,7 @@ class _Listing:
         try:
             if not entry.is_symlink() or path.resolve(strict=True).is_relative_to(self.root.resolve()):
                 return True
-        except (OSError, RuntimeError):  # it does not exist, or leads to itself
+        except OSError, RuntimeError:  # it does not exist, or leads to itself
             sentence = "is a broken symlink: remove it"
         self._refuse(path, sentence)
         return False

@@ -53,7 +53,7 @@ def _from_json(text: str) -> str:
     while at < len(text):
         try:
             end = decoder.raw_decode(text, at)[1]
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return text
         gap = text[begun:at]
         parts += [f"{gap.rstrip(' ') if chr(10) in gap else chr(10)}--- " if parts else gap, text[at:end]]

@@ -149,7 +149,7 @@ class KustomizeReferences:
         try:
             real = (folder.resolve() / text).resolve()
             there = real.exists()
-        except (OSError, ValueError, RuntimeError):
+        except OSError, ValueError, RuntimeError:
             real, there = folder.resolve(), False
         if _REMOTE.match(text) or (not there and re.search(r"\?(ref|version)=|\.git(/|$)|\.\w+/.*//", text)):
             sentence = (

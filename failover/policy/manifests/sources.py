@@ -125,7 +125,7 @@ class RenderSources:
             if path.is_symlink() and not path.resolve(strict=True).is_relative_to(self._root):
                 return f"is a symlink that points outside {self._root}: replace it with a copy of its target"
             found = path.stat()
-        except (OSError, RuntimeError):
+        except OSError, RuntimeError:
             return "is a broken symlink: remove it"
         if stat.S_ISDIR(found.st_mode):
             self._walk(path)

@@ -37,7 +37,7 @@ class HostClaim(NamedTuple):
     reserved: bool
 
     @classmethod
-    def of(cls, host: str, owner: str, kind: str = "application", *, reserved: bool = False) -> "HostClaim":
+    def of(cls, host: str, owner: str, kind: str = "application", *, reserved: bool = False) -> HostClaim:
         return cls(_normalize_host(host), owner, kind, reserved)
 
 

@@ -62,16 +62,16 @@ class SpelledObject:
         }
 
     @classmethod
-    def of(cls, group: str, kind: str, namespace: str, name: str, plural: str = "") -> "SpelledObject":
+    def of(cls, group: str, kind: str, namespace: str, name: str, plural: str = "") -> SpelledObject:
         resources = {f"{word}.{group}" for word in (guessed_plural(kind), plural) if word}
         return cls(spellings=frozenset({kind.lower(), *resources}), namespace=namespace, name=name)
 
     @classmethod
-    def of_workload(cls, ref: WorkloadRef) -> "SpelledObject":
+    def of_workload(cls, ref: WorkloadRef) -> SpelledObject:
         return cls.of(ref.api.group, ref.object_kind, ref.namespace, ref.name, ref.api.plural)
 
     @classmethod
-    def of_object(cls, ref: ObjectRef) -> "SpelledObject":
+    def of_object(cls, ref: ObjectRef) -> SpelledObject:
         if ref.workload is not None:
             return cls.of_workload(ref.workload)
         return cls.of(ref.group, ref.kind, ref.namespace, ref.name)

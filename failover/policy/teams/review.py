@@ -143,7 +143,7 @@ def _require_well_formed(push: TeamPush) -> None:
 def _is_object(body: str) -> bool:
     try:
         return all(len(path) <= DEPTH_MAX for path, _ in walk(msgspec.json.decode(body, type=dict)))
-    except (msgspec.MsgspecError, RecursionError, UnicodeError):
+    except msgspec.MsgspecError, RecursionError, UnicodeError:
         return False
 
 

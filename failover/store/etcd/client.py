@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import ssl
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -21,6 +20,7 @@ from failover.model.text import one_line
 from failover.secret_files import read_private_file
 from failover.store.address import EtcdAddress
 from failover.store.etcd.messages import pb
+from failover.tls_trust import client_context
 
 CALL_S, RETRY_FOR_S, RETRY_PAUSE_S = 1.5, 4.0, 0.05
 FILES_EVERY_S = 5.0
@@ -200,7 +200,7 @@ def _channels(address: EtcdAddress) -> list[Any]:
 
 def _tls_files_are_valid(address: EtcdAddress) -> bool:
     try:
-        context = ssl.create_default_context(cafile=address.ca)
+        context = client_context(cafile=address.ca)
         if address.certificate:
             context.load_cert_chain(address.certificate, address.key, password=lambda: b"")
     except OSError:

@@ -100,7 +100,7 @@ class Keyspace:
                 else zlib.decompress(packed)
             )
             return raw.decode()
-        except (zlib.error, ValueError):
+        except zlib.error, ValueError:
             raise StoreDoubt(
                 f"etcd's key {found.key.decode(errors='replace')} was not written by this release of failover"
             ) from None
@@ -119,9 +119,7 @@ class Keyspace:
                 limit = min(4 * limit, 2048) if found.ByteSize() < PART_BYTES // 4 else KEYS_PER_READ
             more = found.more
 
-    async def lines_after(
-        self, sequence: int, revision: int
-    ) -> AsyncGenerator[list[StoredJournalLine], None]:
+    async def lines_after(self, sequence: int, revision: int) -> AsyncGenerator[list[StoredJournalLine]]:
         async for page in self.pages(self._batch_key(sequence + 1), prefix_end(self.journal), revision):
             lines: list[StoredJournalLine] = []
             for found in page:

@@ -77,7 +77,7 @@ class EtcdStore:
         self._genesis, self._follows = "", False
 
     @classmethod
-    async def open(cls, address: EtcdAddress, directory: Path, clock: Clock) -> "EtcdStore":
+    async def open(cls, address: EtcdAddress, directory: Path, clock: Clock) -> EtcdStore:
         """Opens the store, and moves aside the local copy of a replaced store. Raises StoreError if local files are unusable."""
         store = cls(Client(address), LocalCopy(directory), clock)
         try:

@@ -52,8 +52,7 @@ class Clients:
                 tasks.create_task(self._request(held[(turn + number) % len(held)]))
 
     async def _keep_asking(self) -> None:
-        """dnspython uses `wait_for`, which in Python 3.11 swallows a cancellation that comes together with the answer."""
-        while (task := asyncio.current_task()) and not task.cancelling():
+        while True:
             await asyncio.sleep(ASK_EVERY_S)
             with suppress(dns.exception.Timeout):
                 await self._ask()

@@ -35,7 +35,7 @@ class PeerFault:
 
     name: str
     application: str
-    follow: Callable[["Watch"], None]
+    follow: Callable[[Watch], None]
     pods: PodKind = PodKind.AMPLE
 
     @property

@@ -29,7 +29,7 @@ DEBIAN_PYTHON = "/usr/bin/python3"
 """Python 3.11, which the images of earlier releases and of the databases contain."""
 EARLIER_ETCD_IMAGE = "etcd-development/etcd:v3.6.8"
 WHEEL_SOURCES = ("failover", "pyproject.toml", "README.md", "LICENSE")
-IMAGE_SOURCES = ("failover", "pyproject.toml", "constraints.txt", "deploy/image")
+IMAGE_SOURCES = ("failover", "pyproject.toml", "constraints.txt", ".python-version", "deploy/image")
 NGINX_FILES = {
     "etc/passwd": "root:x:0:0::/:/bin/false\nnobody:x:65534:65534::/:/bin/false\n",
     "etc/group": "root:x:0:\nnogroup:x:65534:\n",

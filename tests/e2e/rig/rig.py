@@ -65,7 +65,7 @@ class Rig:
         """The command line is compared because a pid may have been reused."""
         try:
             command = Path(f"/proc/{int(self.laptop.pid_file.read_text())}/cmdline").read_bytes()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
         return os.fsencode(self.hub) in command.split(b"\0")
 

@@ -2,16 +2,15 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-Found = TypeVar("Found")
 
 
 class RigError(Exception):
     """The rig cannot run here, or a part of it did not start. The message says why."""
 
 
-def until(what: str, find: Callable[[], Found | None], seconds: float = 300.0, every_s: float = 1.0) -> Found:
+def until[Found](
+    what: str, find: Callable[[], Found | None], seconds: float = 300.0, every_s: float = 1.0
+) -> Found:
     """Return the first true result of `find`. Raises RigError, naming `what`, when the time is over."""
     deadline = time.monotonic() + seconds
     while not (found := find()):

@@ -189,7 +189,7 @@ class Stage:
     def serves(self, cluster: str) -> bool:
         return cluster not in self.kinds
 
-    def set(self, cluster: str, *replicas: int) -> "Stage":
+    def set(self, cluster: str, *replicas: int) -> Stage:
         """Somebody scales the parts of the first application."""
         for part, number in zip(self.apps[0].parts, replicas, strict=True):
             place = (cluster, self.apps[0].ref(part))
@@ -199,7 +199,7 @@ class Stage:
 
     # -- what people and automation do ---------------------------------------------------------------------------------
 
-    def start(self) -> "Stage":
+    def start(self) -> Stage:
         """The first deploy; then the names get the clusters that run their application."""
         self.deploy()
         for app in self.apps:

@@ -30,7 +30,7 @@ class Connection:
         self._socket = socket.create_connection((address, 5432), timeout=TIMEOUT_S)
         self._file = self._socket.makefile("rb")
 
-    def __enter__(self) -> "Connection":
+    def __enter__(self) -> Connection:
         try:
             self._exchange(b"", struct.pack("!i", PROTOCOL) + b"user\0app\0database\0app\0\0")
         except OSError:

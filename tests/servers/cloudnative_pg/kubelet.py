@@ -97,7 +97,7 @@ class Kubelet:
         while not self._stopping.wait(TURN_S):
             try:
                 self._turn()
-            except (OSError, http.client.HTTPException, ServerFailed):
+            except OSError, http.client.HTTPException, ServerFailed:
                 with (self.folder / "kubelet.log").open("a") as log:
                     traceback.print_exc(file=log)
 
@@ -178,7 +178,7 @@ class Kubelet:
         try:
             connection.request("GET", "/readyz")
             return connection.getresponse().status == 200
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
         finally:
             connection.close()

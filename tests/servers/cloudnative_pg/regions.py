@@ -109,7 +109,7 @@ class Region:
         def is_created() -> bool:
             try:
                 status, answer = self.plane.admin.request("POST", self.clusters, cluster)
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 return False
             assert status in (201, 409, 500), answer
             return status != 500

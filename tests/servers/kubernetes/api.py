@@ -70,7 +70,7 @@ class Requests:
         """Whether `/readyz` says 200; False as well while nothing answers or there is no certificate yet."""
         try:
             return self.request("GET", "/readyz", timeout_s=2.0)[0] == 200
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return False
 
     def _expect(

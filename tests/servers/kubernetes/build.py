@@ -118,7 +118,7 @@ def _serves(path: Path, program: Program) -> bool:
         return True
     try:
         answer = subprocess.run([path, "--version"], capture_output=True, text=True, timeout=30, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     minor = KUBERNETES_VERSION.rsplit(".", 1)[0]
     return answer.returncode == 0 and f"Kubernetes {minor}." in answer.stdout
@@ -139,7 +139,7 @@ def kubectl_minor(path: Path) -> int:
     try:
         answer = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
         return int(re.sub(r"\D", "", json.loads(answer.stdout)["clientVersion"]["minor"]))
-    except (OSError, subprocess.TimeoutExpired, ValueError, KeyError, TypeError):
+    except OSError, subprocess.TimeoutExpired, ValueError, KeyError, TypeError:
         return 0
 
 
@@ -147,7 +147,7 @@ def read_stamps(cache: Path) -> dict[str, str]:
     """Read which module version each cached program was built from; a damaged file means: build again."""
     try:
         stamps = json.loads((cache / STAMP).read_text(encoding="utf-8"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
     if not isinstance(stamps, dict):
         return {}
@@ -167,7 +167,7 @@ def _go_version(go: str) -> tuple[int, int] | None:
             env=environment,
             cwd=Path(sys.prefix),
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return None
     found = re.match(r"go(\d+)\.(\d+)", answer.stdout)
     return (int(found.group(1)), int(found.group(2))) if found else None

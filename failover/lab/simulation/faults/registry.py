@@ -76,7 +76,7 @@ def combine_undos(*undos: Undo) -> Undo:
     return undo
 
 
-def undo_by_cancelling(task: "asyncio.Task[None]") -> Undo:
+def undo_by_cancelling(task: asyncio.Task[None]) -> Undo:
     """An undo function that cancels the fault's task."""
 
     def undo() -> None:

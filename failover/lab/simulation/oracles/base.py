@@ -78,7 +78,7 @@ class Oracle:
     sees_reads: ClassVar[bool] = False
     """Whether the oracle gets `TargetRead` events. Most events are reads, and few oracles need them."""
 
-    def __init__(self, world: SimulatedWorld, runs: "Runs") -> None:
+    def __init__(self, world: SimulatedWorld, runs: Runs) -> None:
         self.world = world
         self.runs = runs
         self.found: list[Violation] = []

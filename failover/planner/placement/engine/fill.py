@@ -43,7 +43,7 @@ class FillRequest:
     weight: Floats
     single: Bools
     best: Bools
-    limits: "SpreadLimits | None" = None
+    limits: SpreadLimits | None = None
     order: Floats | None = None
 
     def owner(self, at: Ints) -> Ints:
@@ -51,7 +51,7 @@ class FillRequest:
         found: Ints = np.searchsorted(self.offset, at, side="right") - 1
         return found
 
-    def narrowed(self, rows: Bools) -> "FillRequest":
+    def narrowed(self, rows: Bools) -> FillRequest:
         """Returns a copy with only these rows, and the demands that still have a row."""
         at = np.flatnonzero(rows)
         number = np.diff(np.searchsorted(at, self.offset))

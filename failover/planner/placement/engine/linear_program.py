@@ -196,7 +196,7 @@ def solve_with_prices(program: Program, cells: int) -> Relaxation:
     )
 
 
-def _follow_central_path(program: Program) -> "_InteriorPoint":
+def _follow_central_path(program: Program) -> _InteriorPoint:
     path = _InteriorPoint(program)
     for _ in range(STEPS_MAX):
         if path.gap() <= GAP_TOLERANCE or not path.step():

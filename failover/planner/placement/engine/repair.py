@@ -26,7 +26,7 @@ class SiteIndex:
     start: Ints
 
     @classmethod
-    def of(cls, prepared: PreparedProblem) -> "SiteIndex":
+    def of(cls, prepared: PreparedProblem) -> SiteIndex:
         site = prepared.site.astype(np.uint16) if len(prepared.sites) < 2**16 else prepared.site
         counts = np.bincount(prepared.site, minlength=len(prepared.sites))
         return cls(np.argsort(site, kind="stable"), np.concatenate(([0], np.cumsum(counts))))

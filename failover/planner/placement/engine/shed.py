@@ -148,7 +148,7 @@ class _MinimumMargins:
     below: Ints
 
     @classmethod
-    def of(cls, state: EngineState, victims: Ints) -> "_MinimumMargins":
+    def of(cls, state: EngineState, victims: Ints) -> _MinimumMargins:
         prepared = state.prepared
         rows, _ = rows_of_demands(prepared, np.unique(prepared.demand[victims]).astype(np.int64))
         distance = (state.held[rows] - prepared.minimum[rows]).astype(np.int64)

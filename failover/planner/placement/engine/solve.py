@@ -83,7 +83,7 @@ class Engine:
         return replica_sizes(self.prepared)
 
     @classmethod
-    def of(cls, problem: EngineProblem) -> "Engine":
+    def of(cls, problem: EngineProblem) -> Engine:
         prepared = prepare(problem)
         weight = strategy_weights(EngineState.begin(prepared))
         return cls(prepared, find_spreads(prepared), weight)

@@ -40,7 +40,7 @@ class EngineState:
     most: Rows
 
     @classmethod
-    def begin(cls, prepared: PreparedProblem) -> "EngineState":
+    def begin(cls, prepared: PreparedProblem) -> EngineState:
         """Returns a state that keeps all running replicas, with the missing replicas still to be placed."""
         return cls(
             prepared=prepared,
@@ -52,7 +52,7 @@ class EngineState:
             most=prepared.maximum,
         )
 
-    def copy(self) -> "EngineState":
+    def copy(self) -> EngineState:
         """Returns a copy for a trial placement."""
         return EngineState(
             prepared=self.prepared,
@@ -64,18 +64,18 @@ class EngineState:
             most=self.most,
         )
 
-    def mark(self, demands: Ints) -> "EngineSavepoint":
+    def mark(self, demands: Ints) -> EngineSavepoint:
         """A savepoint of these demands."""
         rows, _ = rows_of_demands(self.prepared, demands)
         return EngineSavepoint(demands, rows, self.held[rows], self.missing[demands], self.free.copy())
 
-    def rollback(self, mark: "EngineSavepoint") -> None:
+    def rollback(self, mark: EngineSavepoint) -> None:
         """Return to a savepoint. Only its demands may have been placed since."""
         self.held[mark.rows] = mark.held
         self.missing[mark.demands] = mark.missing
         self.free[:] = mark.free
 
-    def copy_from(self, other: "EngineState") -> None:
+    def copy_from(self, other: EngineState) -> None:
         """Takes over the placement of `other`, a copy of this state."""
         self.held[:] = other.held
         self.missing[:] = other.missing

@@ -19,7 +19,7 @@ def status_of(address: str, host: str, path: str) -> int:
         with closing(http.client.HTTPConnection(address, timeout=5)) as connection:
             connection.request("GET", path, headers={"Host": host})
             return connection.getresponse().status
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return 0
 
 
