@@ -35,8 +35,8 @@ class ControllerAnswers:
         return len(self.results) + len(self.failures) + len(self.unasked) > 1
 
 
-def ask_all(
-    context: ClientContext, route: api.Route[api.Q], request: api.Q, *, at_standby: api.Route[api.Q]
+def ask_all[Q: api.Request](
+    context: ClientContext, route: api.Route[Q], request: Q, *, at_standby: api.Route[Q]
 ) -> ControllerAnswers:
     """Send the request once to every controller, concurrently: to `route` at the leader, and to `at_standby` at the others.
 

@@ -46,7 +46,8 @@ def parse(arguments: list[str]) -> FastStatusOptions | None:
         return None
     if "state" in found:
         found["state"] = Path(found["state"])
-    return FastStatusOptions(**found | {"output": render.Format(found.get("output", "table"))})
+    found["output"] = render.Format(found.get("output", "table"))
+    return FastStatusOptions(**found)
 
 
 def run_status(asked: FastStatusOptions) -> None:

@@ -194,7 +194,7 @@ def _status_since(place: Place, epoch: int) -> dict[str, Any] | None:
     return None
 
 
-def _ask(place: Place, route: api.Route[api.Q], request: api.Q) -> dict[str, Any]:
+def _ask[Q: api.Request](place: Place, route: api.Route[Q], request: Q) -> dict[str, Any]:
     if place.remote is not None:
         return command(place, route, request)
     try:

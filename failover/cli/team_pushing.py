@@ -7,6 +7,7 @@ policy unchanged. A deploy then rolls that revision out to the clusters.
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any
 
 from failover.cli import exit_codes, render
 from failover.cli.actions.follow_run import follow
@@ -76,7 +77,7 @@ class TeamDeploy:
         render.print_message(
             f"{revision} {'was pushed before' if pushed['revision'] == checked['base'] else 'is pushed'}"
         )
-        fields = {"applications": [name], "secrets": secrets, "reason": pushing.reason}
+        fields: dict[str, Any] = {"applications": [name], "secrets": secrets, "reason": pushing.reason}
         code = exit_codes.ERROR
         try:
             code = self._deploy(api.Planning(**vars(self.request) | fields), pushed["version"])

@@ -92,8 +92,8 @@ INVENTORY_FIELDS = ("inventory_at", "inventory_fresh", "inventory_error", "unrea
 """Fields of a cluster in the status that this command updates after a run."""
 
 
-def run_standalone(
-    place: Place, route: api.Route[api.Q], request: api.Q, caller: Caller, *, after: int
+def run_standalone[Q: api.Request](
+    place: Place, route: api.Route[Q], request: Q, caller: Caller, *, after: int
 ) -> dict[str, Any]:
     """Carry out one command, and return when the run that it started has ended or halted. Raises Stop.
 

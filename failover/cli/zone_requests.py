@@ -12,7 +12,7 @@ from typing import Any
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.policy_source import policy_of
-from failover.model.api import Q, Route
+from failover.model.api import Request, Route
 from failover.model.errors import StoreError
 from failover.model.policy import Policy
 from failover.store.reader import NoStore, has_store
@@ -20,7 +20,7 @@ from failover.store.reader import NoStore, has_store
 ZoneAnswer = dict[str, Any]
 
 
-def ask_zone(
+def ask_zone[Q: Request](
     place: Place, route: Route[Q], request: Q, here: Callable[[Policy], Coroutine[Any, Any, ZoneAnswer]]
 ) -> ZoneAnswer:
     """Send `request` to the controller if the client is remote; otherwise call `here`, which does the same work locally.

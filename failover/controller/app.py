@@ -213,7 +213,7 @@ class Controller:
         """Execute a command received on the local socket."""
         return await self.execute(*read_message(message))
 
-    async def execute(self, route: api.Route[api.Q], request: api.Q, caller: Caller) -> api.Data:
+    async def execute[Q: api.Request](self, route: api.Route[Q], request: Q, caller: Caller) -> api.Data:
         """Carry out a person's command. It is durable, and in `status`, when this returns."""
         context = self.context
         before = (context.journal.head, context.people_version)

@@ -50,4 +50,7 @@ def _kinds(api_version: str) -> Mapping[str, str]:
 @cache
 def _fields(model: str) -> Mapping[str, str]:
     found: Any = getattr(_client().models, model, None)
-    return {key: found.openapi_types[name] for name, key in getattr(found, "attribute_map", {}).items()}
+    return {
+        key: found.openapi_types[name].replace("List[", "list[").replace("Dict[", "dict[")
+        for name, key in getattr(found, "attribute_map", {}).items()
+    }

@@ -252,7 +252,7 @@ def _is_open(protocol: Protocol) -> bool:
 def _address_key(address: str) -> str:
     """Returns the key for per-address limits: the IPv4 address, or the IPv6 /64 that a single machine gets."""
     ip = ipaddress.ip_address(address.partition("%")[0])
-    if ip.version == 6 and ip.ipv4_mapped is None:
+    if isinstance(ip, ipaddress.IPv6Address) and ip.ipv4_mapped is None:
         return str(ipaddress.ip_network((ip, 64), strict=False))
     return str(ip)
 

@@ -279,7 +279,9 @@ async def body_of(request: web.Request, bytes_max: int) -> dict[str, Any]:
     try:
         async with asyncio.timeout(BODY_TIMEOUT_S):
             body = await request.clone(client_max_size=bytes_max).read()
-        decode = partial(msgspec.json.decode, body or b"{}", type=dict[str, Any])
+        decode: Callable[[], dict[str, Any]] = partial(
+            msgspec.json.decode, body or b"{}", type=dict[str, Any]
+        )
         return await asyncio.to_thread(decode) if len(body) > api.SMALL_BYTES else decode()
     except web.HTTPRequestEntityTooLarge:
         raise large from None

@@ -117,7 +117,7 @@ class Remote:
         found._hello = hello
         return found
 
-    def call(self, route: api.Route[api.Q], request: api.Q, *, patient: bool = True) -> Any:
+    def call[Q: api.Request](self, route: api.Route[Q], request: Q, *, patient: bool = True) -> Any:
         """Send a request, with retries, and return the answer. `patient`: wait for a new leader. Raises Stop."""
         self._sign_in_if_due()
         fields = vars(request)

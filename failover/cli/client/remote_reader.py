@@ -30,7 +30,7 @@ class RemoteReader:
     def close(self) -> None:
         """Do nothing: the connection stays open for the rest of the command."""
 
-    def _get(self, route: api.Route[api.Q], query: api.Q) -> Any:
+    def _get[Q: api.Request](self, route: api.Route[Q], query: Q) -> Any:
         return self._remote.call(route, query, patient=self._patient)
 
     def document(self, key: str) -> Any:

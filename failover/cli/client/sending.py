@@ -21,7 +21,7 @@ from failover.cli.exit_codes import Stop
 from failover.cli.refusals import stop_for
 from failover.cli.render import print_message
 from failover.cli.state_lock import is_locked_by_other, lock_state, unlock_state
-from failover.model.api import APPLY, PLAN, SMALL_BYTES, START, Q, Route
+from failover.model.api import APPLY, PLAN, SMALL_BYTES, START, Request, Route
 from failover.store.reader import NoStore, has_store, open_reader
 
 SOCKET_NAME = "control.sock"
@@ -62,7 +62,7 @@ class UnansweredCommand(Unreachable):
     """The command was sent, so the controller may have carried it out."""
 
 
-def message_of(route: Route[Q], request: Q) -> dict[str, Any]:
+def message_of[Q: Request](route: Route[Q], request: Q) -> dict[str, Any]:
     """A command as it goes over the socket."""
     return {**vars(request), "verb": route.name, "actor": actor()}
 
@@ -157,7 +157,7 @@ def _ping(state: Path) -> dict[str, Any]:
         connection.close()
 
 
-def command(
+def command[Q: Request](
     place: Place,
     route: Route[Q],
     request: Q,

@@ -80,7 +80,7 @@ def describe_error(error: Exception) -> str:
     return one_line(getattr(error, "strerror", None) or str(error) or type(error).__name__, 120).lower()
 
 
-def ask_any_controller(context: ClientContext, route: api.Route[api.Q], request: api.Q) -> Any:
+def ask_any_controller[Q: api.Request](context: ClientContext, route: api.Route[Q], request: Q) -> Any:
     """Sends a request that needs no token to all controllers at once, and returns the first success. Raises Stop."""
     tls, arrived = tls_for(context), queue.Queue[dict[str, Any] | Stop]()
     body = json.dumps(vars(request)) if route.method == "POST" else None

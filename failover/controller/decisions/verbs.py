@@ -14,12 +14,12 @@ Verbs = dict[str, Callable[[Any, Caller], Awaitable[api.Data]]]
 """Request handlers by route name."""
 
 
-def verb(route: api.Route[api.Q], carry_out: Callable[[api.Q, Caller], Awaitable[api.Data]]) -> Verbs:
+def verb[Q: api.Request](route: api.Route[Q], carry_out: Callable[[Q, Caller], Awaitable[api.Data]]) -> Verbs:
     """Returns one entry of the handler table. mypy checks that the handler takes the route's request type."""
     return {route.name: carry_out}
 
 
-def read_request(route: api.Route[api.Q], fields: Mapping[str, Any], *, strict: bool = True) -> api.Q:
+def read_request[Q: api.Request](route: api.Route[Q], fields: Mapping[str, Any], *, strict: bool = True) -> Q:
     """Converts `fields` to the route's request type. With `strict`, numbers may not be strings. Raises UsageError."""
     try:
         return msgspec.convert(fields, route.request, strict=strict)

@@ -37,7 +37,8 @@ def with_keys_of(live: Layout, wanted: Layout) -> Layout:
 
 
 def _fields(layout: Layout) -> dict[str, Any]:
-    fields = {name: layout[name] for name in (DEFAULT, FALLBACK, WEIGHTS)} | {name: {} for name in MAPS}
+    fields = {name: layout[name] for name in (DEFAULT, FALLBACK, WEIGHTS)}
+    fields |= {name: {} for name in MAPS}
     for key, pools in _lists(layout).items():
         if key != DEFAULT:
             name, _, place = key.partition("/")

@@ -122,7 +122,7 @@ def _refresh(config: Mapping[str, str]) -> tuple[BaseException | None, dict[str,
 
     from failover.kube.connection.oidc_session import DiscoveryClient, TokenSession
 
-    kube_config.ApiClient, kube_config.OAuth2Session = DiscoveryClient, TokenSession
+    vars(kube_config).update(ApiClient=DiscoveryClient, OAuth2Session=TokenSession)
     answer: dict[str, Any] = {}
     only: dict[str, Any] = {
         "clusters": [{"name": "only", "cluster": {}}],
@@ -132,7 +132,7 @@ def _refresh(config: Mapping[str, str]) -> tuple[BaseException | None, dict[str,
 
     def refresh() -> None:
         TokenSession.answer.set(answer)
-        kube_config.KubeConfigLoader(only, "only").load_and_set(Configuration())
+        kube_config.KubeConfigLoader(only, "only").load_and_set(Configuration())  # type: ignore[no-untyped-call]
 
     try:
         return start_thread(refresh).exception(TIMEOUT_S), answer

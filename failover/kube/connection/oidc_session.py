@@ -19,12 +19,14 @@ class DiscoveryClient:
     def __init__(self, configuration: Any) -> None:
         self._ca_file = configuration.ssl_ca_cert
 
-    def request(self, method: str, url: str) -> SimpleNamespace:
+    def call_api(self, method: str, url: str) -> SimpleNamespace:
         with OAuth2Session() as session:
             response = session.request(method, url, verify=self._ca_file)
         if not response.ok:
             raise ApiException(status=response.status_code)
-        return SimpleNamespace(status=response.status_code, data=response.content)
+        return SimpleNamespace(
+            status=response.status_code, data=response.content, read=lambda: response.content
+        )
 
 
 class TokenSession(OAuth2Session):  # type: ignore[misc]

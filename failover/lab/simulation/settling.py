@@ -51,12 +51,10 @@ async def follow_status(world: SimulatedWorld, is_settled: Callable[[], bool]) -
                 clone_by_hand(world, request["cluster"])
             if rule := next((one for one in SUGGESTED_OVERRIDES if _names_rule(said, one)), ""):
                 command = f"{command} --override {rule}"
-                answer = await world.command(
-                    **request | {"overrides": [*request["overrides"], *SUGGESTED_OVERRIDES]}
-                )
+                answer = await world.command(**_overriding(request, *SUGGESTED_OVERRIDES))
             elif STARTS_EMPTY in answer.get("refused", ()) and _has_moved_without_data(world):
                 command = f"{command} --override {STARTS_EMPTY}"
-                answer = await world.command(**request | {"overrides": [*request["overrides"], STARTS_EMPTY]})
+                answer = await world.command(**_overriding(request, STARTS_EMPTY))
             if "error" in answer or (
                 request["verb"] == "start" and not answer.get("run") and command in typed
             ):
@@ -106,6 +104,10 @@ def _has_stale_inventory(context: Context) -> bool:
         now.wall_of(seen.taken_mono) for name, seen in inventories.items() if context.observed.reads(name)
     )
     return min(readings, default=now.wall) < max(context.history.changed_at.values(), default=EPOCH_START)
+
+
+def _overriding(request: dict[str, Any], *rules: str) -> dict[str, Any]:
+    return request | {"overrides": [*request["overrides"], *rules]}
 
 
 def _names_rule(answer: str, code: str) -> bool:

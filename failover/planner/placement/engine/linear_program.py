@@ -307,8 +307,8 @@ class _InteriorPoint:
         cross = np.zeros((len(program.wanted), program.cells))
         np.add.at(cross, (program.owner[:, None], program.cell), program.asked * theta[:, None])
         products = (self._products * theta[:, None]).ravel()
-        matrix = np.bincount(self._pairs, weights=products, minlength=program.cells**2).astype(np.float64)
-        matrix = matrix.reshape(program.cells, program.cells)
+        sums = np.bincount(self._pairs, weights=products, minlength=program.cells**2).astype(np.float64)
+        matrix = sums.reshape(program.cells, program.cells)
         matrix -= (cross / diagonal[:, None]).T @ cross
         matrix[np.diag_indices(program.cells)] += primal[capacity] / dual[capacity]
         return _Factors(theta, diagonal, cross, matrix)

@@ -140,6 +140,6 @@ def _sample(state: EngineState, demands: Ints) -> tuple[Ints, float]:
     total = int((prepared.start[demands + 1] - prepared.start[demands]).sum())
     stride = max(1, total // SAMPLE_ROWS)
     chosen = demands[::stride]
-    scale = state.missing[demands].sum() / max(1, state.missing[chosen].sum())
+    scale = state.missing[demands].sum() / max(1, int(state.missing[chosen].sum()))
     rows, _ = rows_of_demands(prepared, chosen)
     return rows, float(scale)

@@ -149,7 +149,7 @@ class EngineState:
             np.subtract.at(self.missing, demand, placed)
         else:
             self.missing -= np.bincount(demand, weights=placed, minlength=len(self.missing)).astype(np.int64)
-        result = np.empty_like(placed)
+        result: Ints = np.empty_like(placed)
         result[by_site] = placed
         return result
 
