@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
+from failover.file_presence import is_present
 from failover.store.reader import open_reader
 from failover.store.schema import CONFINEMENT_FILE
 
@@ -48,12 +49,12 @@ class Place:
     @property
     def has_folder(self) -> bool:
         """Whether the policy directory exists, or was given with `--policies`."""
-        return str(self.policies) != "store:" and (self.named or self.policies.exists())
+        return str(self.policies) != "store:" and (self.named or is_present(self.policies))
 
     @property
     def is_pushed(self) -> bool:
         """Whether the active policy comes from the store or a remote controller, rather than this folder."""
-        return self.remote is not None or (self.state / CONFINEMENT_FILE).exists()
+        return self.remote is not None or is_present(self.state / CONFINEMENT_FILE)
 
     def reader(self, *, patient: bool = False) -> StoreReader:
         """Open the store for reading. `patient`: a remote reader waits for a new leader. Raises NoStore."""

@@ -38,6 +38,7 @@ SEVERITIES = ("page", "warn", "info")
 # Jira has Opsgenie's API. Without `batch`, each responder gets a request of its own, and the alias drops all but the first.
 OPSGENIE = Pager(key="alias", opening={"action": "new", "batch": True}, priorities=("P1", "P3", "P5"))
 PAGERS = {
+    "amonit": Pager(key="alias", closing={}, priorities=("P1", "P3", "P5")),  # a success closes the page
     "firehydrant": Pager(priorities=("high", "medium", "low")),
     **dict.fromkeys(("goalert", "goalerts"), Pager(closing={"action": "close"})),
     "ilert": Pager(priorities=("high", "low", "low")),
@@ -49,6 +50,7 @@ PAGERS = {
     "signl4": Pager(key="external_id", closing={"status": "resolved"}),
     **dict.fromkeys(("splunk", "victorops"), Pager(key="entity_id")),
     "squadcast": Pager(priorities=("P1", "P3", "P5")),
+    "teampager": Pager(),
 }
 """By scheme. `policy/lint/notifiers.py` warns of the pagers that take no key."""
 

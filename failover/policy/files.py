@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
 
+from failover.file_presence import is_present
 from failover.model.errors import PolicyError
 from failover.model.reasons import Problem
 from failover.policy.text import NotText, decode_text
@@ -68,7 +69,7 @@ def policy_files(directory: Path, folders: Iterable[Path] = ()) -> list[Path]:
     try:
         if directory.is_file():
             files = {directory}
-        elif directory.is_dir():
+        elif is_present(directory) and directory.is_dir():
             files = {path for path in directory.iterdir() if _may_be_policy(path)}
         else:
             raise folder_error(directory, "there is no such directory")

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from failover.file_presence import is_present
 from failover.store.schema import COPY_FILE, FILE_NAME
 from failover.store.sqlite_reader import SQLiteReader
 
@@ -29,4 +30,4 @@ BACKENDS = (SQLITE, ETCD)
 
 def backend_of(directory: Path) -> Backend | None:
     """Returns the kind of store in a state directory, or None if no controller has run with it."""
-    return next((backend for backend in BACKENDS if (directory / backend.marker).exists()), None)
+    return next((backend for backend in BACKENDS if is_present(directory / backend.marker)), None)

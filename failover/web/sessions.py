@@ -80,13 +80,14 @@ class SessionKey:
         return key
 
     def _sign(self, claims: dict[str, Any]) -> str:
-        return jwt.encode(msgspec.json.decode(msgspec.json.encode(claims)), self.signing_key(), ALGORITHM)
+        key = jwt.Key.load(self.signing_key(), ALGORITHM)
+        return jwt.encode(msgspec.json.decode(msgspec.json.encode(claims)), key, ALGORITHM)
 
     def _verify(
         self, text: str, audience: str, issuer: str | None, *, verify_exp: bool = True
     ) -> dict[str, Any]:
         key = self._current()
-        public = key.public_key() if isinstance(key, Ed25519PrivateKey) else key
+        public = jwt.Key.load(key.public_key() if isinstance(key, Ed25519PrivateKey) else key, ALGORITHM)
         # Another controller's clock may be ahead of this one.
         options: Any = {"verify_iat": False, "verify_exp": verify_exp}
         return jwt.decode(text, public, [ALGORITHM], options, audience=audience, issuer=issuer)

@@ -37,6 +37,7 @@ class Api:
 
 
 APIS = {
+    "amonit": Api("amonit://token@instance", "alias", ("action", "resolve"), '"P1"'),
     "firehydrant": Api("firehydrant://token", "idempotency_key", ("status", "CLOSED"), '"HIGH"'),
     "goalert": Api(f"goalert://127.0.0.1/{UUID}", "dedup", ("action", "close")),
     "goalerts": Api(f"goalerts://127.0.0.1/{UUID}", "dedup", ("action", "close")),
@@ -51,6 +52,7 @@ APIS = {
     "signl4": Api("signl4://secret", "X-S4-ExternalID", ("X-S4-Status", "resolved")),
     "splunk": Api("splunk://routing@key", "entity_id", ("message_type", "RECOVERY"), '"CRITICAL"'),
     "squadcast": Api("squadcast://key", "event_id", ("status", "resolve"), '"P1"'),
+    "teampager": Api("teampager://0123456789/tpwh_secret", "dedupKey", ("status", "resolved")),
     "victorops": Api("victorops://routing@key", "entity_id", ("message_type", "RECOVERY"), '"CRITICAL"'),
 }
 

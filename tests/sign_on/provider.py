@@ -50,7 +50,12 @@ class Provider(ThreadingHTTPServer):
         return {name: value for name, value in (usual | claims).items() if value is not None}
 
     def token(self, headers: Data | None = None, **claims: Any) -> str:
-        return jwt.encode(self.claims(**claims), self.key, "RS256", {"kid": self.key_id, **(headers or {})})
+        return jwt.encode(
+            self.claims(**claims),
+            jwt.Key.load(self.key, "RS256"),
+            "RS256",
+            {"kid": self.key_id, **(headers or {})},
+        )
 
     def issuer(self, *grants: Data, name: str = "company", **spec: Any) -> Data:
         """Its Issuer document."""

@@ -100,6 +100,15 @@ async def test_it_reads_as_somebody_who_may_not_write_there(tmp_path: Path, dead
     assert answer == "{'from': 'the dead'}"
 
 
+def test_a_store_that_may_not_be_looked_at_is_not_called_missing(tmp_path: Path) -> None:
+    state = tmp_path / "state"
+    left_behind(state)
+    state.chmod(0)
+    answer = as_nobody(lambda: str(open_reader(state)))
+    state.chmod(0o755)
+    assert "Permission denied" in answer
+
+
 def as_nobody(function: Callable[[], str]) -> str:
     """What a function returns in a child process that is not root (nobody where the tests run as root)."""
     receiver, sender = os.pipe()

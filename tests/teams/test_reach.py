@@ -271,7 +271,7 @@ def test_no_push_reaches_more_than_the_platform_gave(field: str) -> None:
         platform = data.draw(platforms(fields))
         more = st.builds(deployment, name=some(*NAMES), namespace=some(*NAMESPACES))
         objects = [data.draw(more)] if "manifests" in fields else []
-        push = push_of("alpha", {name: data.draw(VALUES[name], name) for name in fields}, *objects)
+        push = push_of("alpha", {name: data.draw(VALUES[name], label=name) for name in fields}, *objects)
         bundle = bundle_with(platform.alpha, platform.beta)
         try:
             before, stored = load_bundle(bundle).policy, load_bundle(with_push(bundle, push)).policy

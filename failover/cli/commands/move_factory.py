@@ -128,5 +128,7 @@ def make_move_command(kind: str, target: Any) -> Callable[..., None]:
             )
         )
 
-    start.__annotations__["domain"] = target
+    start.__annotations__ = start.__annotations__ | {
+        "domain": target
+    }  # a wrapper would miss a change in place
     return run_command(start)

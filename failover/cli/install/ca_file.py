@@ -9,6 +9,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from failover.authority import Authority, new_authority, pem_of, pem_of_key
 from failover.cli.membership.files import write_private
+from failover.file_presence import is_present
 from failover.model.errors import LocalFault
 from failover.secret_files import read_private_file
 
@@ -19,7 +20,7 @@ CA_LIFETIME = timedelta(days=7300)
 
 def read_authority(folder: Path) -> Authority | None:
     """Read the CA from the folder, or return None if there is none. Raises LocalFault."""
-    if not (folder / FILE).exists():
+    if not is_present(folder / FILE):
         return None
     data = read_private_file(folder / FILE, "key of the CA")
     try:

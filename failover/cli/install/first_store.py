@@ -23,6 +23,7 @@ from failover.cli.install.site import Site, host_and_port
 from failover.cli.store_backup import mark_unverified
 from failover.controller.clock import SystemClock
 from failover.controller.policies.stored_policy import revisions_in
+from failover.file_presence import is_present
 from failover.model.operator_state import OPERATOR_STATE_KEY
 from failover.model.text import one_line
 from failover.policy.confinement import load_bundle
@@ -39,7 +40,7 @@ QUERY_TIMEOUT_S, UPLOAD_TIMEOUT_S = 5.0, 600.0
 
 def local_entries(place: Place, fleet: str) -> int | None:
     """Return the journal length of this fleet's local SQLite store, or None. Raises Stop while a leader uses that store."""
-    if not (place.state / FILE_NAME).exists():
+    if not is_present(place.state / FILE_NAME):
         return None
     with open_reader(place.state) as reader:
         lease, head = reader.leader(), reader.head()[0]

@@ -15,6 +15,7 @@ from typing import Any
 
 import yaml
 
+from failover.file_presence import is_present
 from failover.model.errors import LocalFault
 from failover.policy.text import NotText, decode_text
 
@@ -106,7 +107,7 @@ def load(names: Sequence[str]) -> Kubeconfig:
     if not others:
         return _load_one(first)
     paths = [first, *(resolve_relative_to(first, str(one)) for one in others)]
-    parts = [_load_one(path) for path in paths if path.exists()]
+    parts = [_load_one(path) for path in paths if is_present(path)]
     if not parts:
         raise LocalFault(f"none of the kubeconfigs {', '.join(map(str, paths))} exists")
     return Kubeconfig(

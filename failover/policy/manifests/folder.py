@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from failover.file_presence import is_present
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
 from failover.policy.fields import closest_name, quote_value
@@ -32,7 +33,7 @@ def folder_problem(item: Parsed) -> Problem | None:
             sentence = f"{quote_value(name)} must be a relative path without `..`: name a folder in {beside}"
         elif real == beside:
             sentence = "is the folder of the policies: put the manifests in a separate folder, such as `web/`"
-        elif not folder.exists():
+        elif not is_present(folder):
             others = [one.name for one in beside.iterdir() if one.is_dir() and not one.name.startswith(".")]
             near = closest_name(name.rstrip("/"), others)
             remedy = f"did you mean {near!r}?" if near else "create it, or remove the `manifests` field"
