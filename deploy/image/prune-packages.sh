@@ -24,7 +24,7 @@ keep_only cloudflare/types dns zones load_balancers rules shared shared_params '
 rm -r kubernetes/aio
 
 # Tests, type stubs, and the files for building extensions.
-rm -r numpy/{distutils,f2py} numpy/_core/lib numpy/random/{_examples,lib}
+rm -r numpy/f2py numpy/_core/lib numpy/random/{_examples,lib}
 find numpy -type d -name tests -prune -exec rm -r {} +
 find . -type f ! -path './failover/*' ! -path './*.dist-info/*' \
   \( -name '*.pyi' -o -name py.typed -o -name '*.pyx' -o -name '*.px[di]' -o -name '*.[ch]' -o -name '*.cc' -o -name '*.proto' \) -delete
