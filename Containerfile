@@ -2,7 +2,7 @@
 # Name the platform of your nodes. The default is that of the building machine.
 FROM debian:bookworm-slim AS build
 COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates mmdebstrap \
+RUN apt-get update && apt-get install -y --no-install-recommends binutils ca-certificates mmdebstrap \
  && micromamba create --yes --prefix /pip --override-channels --channel conda-forge python=3.15 pip
 WORKDIR /source
 COPY . .

@@ -69,7 +69,7 @@ jobs:
       - name: Install the build tools
         run: |
           apt-get update -q
-          apt-get install -y -q --no-install-recommends bzip2 ca-certificates git make mmdebstrap umoci
+          apt-get install -y -q --no-install-recommends binutils bzip2 ca-certificates git make mmdebstrap umoci
       - uses: actions/checkout@v5
         with:
           persist-credentials: false

@@ -2,8 +2,8 @@
 # Writes the image as an OCI layout, without a container engine: build.sh PYTHON LAYOUT IMAGE
 set -euo pipefail
 python=$1 layout=$2 image=$3
-for program in mmdebstrap umoci; do
-  command -v $program >/dev/null || { echo "$program is missing: apt-get install mmdebstrap umoci" >&2; exit 1; }
+for program in mmdebstrap umoci strip; do
+  command -v $program >/dev/null || { echo "$program is missing: apt-get install mmdebstrap umoci binutils" >&2; exit 1; }
 done
 command -v micromamba >/dev/null || { echo "micromamba is missing. It fetches the image's Python from conda-forge." >&2; exit 1; }
 "$python" -c 'import sys; sys.exit(sys.version_info < (3, 15))' || { echo "Python 3.15 or newer is needed (set PYTHON=...)" >&2; exit 1; }

@@ -9,6 +9,7 @@ rm -rf etc include ./*-conda-linux-gnu share/{info,man,tabset,terminfo,zoneinfo}
 find lib -mindepth 1 -maxdepth 1 \( ! -name 'python3*' ! -name 'lib*.so*' -o -name 'libtcl*' -o -name 'libtk*' \) -exec rm -r {} +
 rm -rf lib/python3*/{ensurepip,idlelib,test,tkinter,turtledemo,site-packages/*,lib-dynload/_t{est,kinter}*}
 find lib -name __pycache__ -prune -exec rm -r {} +
+strip bin/python3 lib/python3*/lib-dynload/*.so # their debugging symbols are a fifth of the image
 
 # Python trusts what Debian's `update-ca-certificates` collects, and what users mount there.
 rm -r ssl/{cacert.pem,cert.pem,certs} conda-meta/ca-certificates-*

@@ -38,6 +38,8 @@ PACKAGES = (
     "fonts-dejavu-core",
     "mmdebstrap",
     "umoci",
+    "binutils",
+    "python3-venv",
     "skopeo",
     "docker-registry",
     "jq",

@@ -42,7 +42,8 @@ DEBIAN = {
     "nginx": ("nginx",),
 }
 """Each package, with the programs that the rig starts."""
-IMAGE_BUILDERS = ("mmdebstrap", "umoci")
+IMAGE_BUILDERS = ("mmdebstrap", "umoci", "strip")
+IMAGE_PACKAGES = ("mmdebstrap", "umoci", "binutils", "python3-venv")
 """`make image` needs these installed."""
 EARLIER_ETCD = replace(build.ETCD, folder=build.HERE)
 """The etcd that the charts of earlier releases name. Kubernetes' Go module pins the same version."""
@@ -82,7 +83,7 @@ def fetch_missing() -> None:
     """Fetch and build what the cache lacks. Raises RigError."""
     if problem := machine_problem():
         raise RigError(problem)
-    if not all(map(shutil.which, IMAGE_BUILDERS)) and not install_packages((*IMAGE_BUILDERS, "python3-venv")):
+    if not all(map(shutil.which, IMAGE_BUILDERS)) and not install_packages(IMAGE_PACKAGES):
         raise RigError(f"The image cannot be built without {' and '.join(IMAGE_BUILDERS)}.")
     FOLDER.mkdir(parents=True, exist_ok=True)
     with build.alone(FOLDER):
