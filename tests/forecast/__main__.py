@@ -4,6 +4,7 @@ import argparse
 import sys
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
 
 from failover.cli import render
 from tests.forecast.trials import play_trial
@@ -18,7 +19,9 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=2, help="processes (default: %(default)s)")
     arguments = parser.parse_args()
     first, _, last = arguments.seeds.partition("..")
-    with ProcessPoolExecutor(arguments.jobs) as pool:
+    with ProcessPoolExecutor(
+        arguments.jobs, get_context("fork")
+    ) as pool:  # other workers cannot import __main__
         trials = list(pool.map(play_trial, range(int(first), int(last or first) + 1)))
     broken = [trial for trial in trials if trial.broken_promises]
     useless = [trial for trial in trials if trial.useless_commands]

@@ -16,6 +16,7 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import asdict, dataclass, fields
 from fnmatch import fnmatch
 from functools import partial
+from multiprocessing import get_context
 from pathlib import Path
 
 import yaml
@@ -103,7 +104,7 @@ def play_all(shapes: list[tuple[str, Shape]], options: Options, *, jobs: int) ->
     if jobs == 1:
         yield from map(partial(play_and_score, options=options), shapes)
         return
-    with ProcessPoolExecutor(jobs) as pool:
+    with ProcessPoolExecutor(jobs, get_context("fork")) as pool:  # other workers cannot import __main__
         yield from pool.map(partial(play_and_score, options=options), shapes)
 
 

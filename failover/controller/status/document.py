@@ -395,6 +395,7 @@ def _application_rows(
     placements = kept.placements(context.history, dict(context.windows()))
     incomplete = {one["application"]: one["sentence"] for one in differences if one["code"] == "torn"}
     single_writers = observed.single_by_volume()
+    downtimes = {item.name: volume_downtime(context, item) for item in context.policy.applications}
     found: list[rows.ApplicationRow] = [
         {
             **_application_row(
@@ -404,8 +405,8 @@ def _application_rows(
             "intended": desired.get(item.name),
             "adaptive": why_not_adaptive(item, single_writers) is None,
             "stopped": comparison.is_stopped(item),
-            "moves_volumes": bool(downtime := volume_downtime(context, item)),
-            "downtime": downtime,
+            "moves_volumes": bool(downtimes[item.name]),
+            "downtime": downtimes[item.name],
             "unpublished": is_unpublished(context, item),
             "first_deploy": is_first_deploy(context, item),
             "starting": sorted(
