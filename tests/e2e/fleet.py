@@ -16,7 +16,7 @@ from tests.e2e.rig.addresses import NAME_SERVER, ZONE
 from tests.e2e.rig.images import IMAGE
 from tests.e2e.rig.region import INGRESS_SERVICE
 from tests.e2e.rig.rig import Notification, Rig, running_rig
-from tests.e2e.rig.waiting import Found, RigError, until
+from tests.e2e.rig.waiting import RigError, until
 from tests.e2e.traffic import Traffic
 
 SHOP = f"shop.{ZONE}"
@@ -93,7 +93,7 @@ class Fleet:
         )
         self.laptop.type(f"nsupdate -k {self.rig.hub}/tsig.key", given=f"server {NAME_SERVER}\n{added}send\n")
 
-    def wait_for(self, what: str, find: Callable[[], Found | None]) -> Found:
+    def wait_for[Found](self, what: str, find: Callable[[], Found | None]) -> Found:
         """Like `until`, and its error shows the status and the clients' counts."""
         began = time.time()
         try:
