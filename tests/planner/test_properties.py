@@ -188,8 +188,12 @@ def no_cluster_gets_more_than_its_room_or_its_maximum(scene: Scene, made: Plan) 
 def replicas_are_conserved_and_survivors_keep_what_they_run(scene: Scene, made: Plan) -> None:
     for part in made.applications:
         moved = sum(max(0, row.after - row.before) for row in part.placements)
-        assert moved == part.replaced
-        assert part.replaced + part.unplaced == part.lost
+        assert moved + part.unplaced == part.lost
+        if part.left_out is None:
+            assert moved == part.replaced
+        else:  # Its rows show what an override would move, and a refusal for the clients' sake counts none as replaced.
+            assert part.replaced in (0, moved)
+            assert not [step for step in made.scales if step.application == part.application]
         for row in part.placements:
             if row.cluster not in made.sources:
                 assert row.after >= row.before
