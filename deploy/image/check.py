@@ -312,7 +312,8 @@ def run(checks: dict[str, Check]) -> int:
                 if attempts:
                     raise PermissionError(f"it tried a network call ({attempts[0]})")
             except Exception as error:  # Each SDK has errors of its own for a missing file.
-                traceback.print_exc()
+                # `print_exc` would import the broken package again, and fail.
+                traceback.print_tb(error.__traceback__)
                 print(f"FAILED {name}: {error}", flush=True)
                 failed = True
             else:
