@@ -87,12 +87,14 @@ async def seal_all(state: Path) -> int:
 
 def verified(state: Path) -> list[dict[str, Any]]:
     with open_reader(state) as reader:
+        head = reader.head()  # a running controller may add entries after this
         rows = reader.entries(limit=10**6)
         lines = [
             StoredJournalLine(**{key: item for key, item in row.items() if key != "entry"}) for row in rows
         ]
         assert verify(lines, first_previous=genesis(reader.install_id())) is None
-        assert (lines[-1].sequence, lines[-1].hash) == reader.head()
+        assert head in [(line.sequence, line.hash) for line in lines]
+        assert lines[-1].sequence <= reader.head()[0]
     return rows
 
 
