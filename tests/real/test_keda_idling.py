@@ -112,6 +112,7 @@ def test_the_standby_idles_while_the_first_cluster_has_load(fleet: RealFleet) ->
 def test_the_standby_takes_over_and_idles_again_after_the_failback(fleet: RealFleet, move: str) -> None:
     """The first cluster idles without its clients, so the failback has to start it too."""
     set_load(fleet, NORTH, 1)
+    fleet.wait(lambda: replicas(fleet, NORTH) == 3, f"replicas in {NORTH}")
     fleet.until(
         lambda status: any(one["name"] == "web" and one["ready"] == 3 for one in status["applications"]), 120
     )
