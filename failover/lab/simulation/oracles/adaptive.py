@@ -288,8 +288,10 @@ class SuspensionsEnd(AddressOracle):
             return
         for place in (*self.published(event), *(place for _, place in self.moved_away(event))):
             self.checked += self.due_at.pop(place, None) is not None
+        # A frozen controller causes no event, so nothing has postponed the return meanwhile.
+        thawed = isinstance(event, trace.ControllerEvent) and event.what == "thawed"
         for (application, name), due_at in list(self.due_at.items()):
-            if isinstance(event, trace.FaultSwitched) or not self._may_return(application, name):
+            if thawed or isinstance(event, trace.FaultSwitched) or not self._may_return(application, name):
                 self._postpone((application, name))
             elif event.at > due_at:
                 del self.due_at[application, name]
