@@ -1,4 +1,4 @@
-"""A standby record inherits the weight that is switched off, so it stays off where that would overload it."""
+"""A standby record inherits the weight that is switched off: if that relieves the others, and does not overload it."""
 
 from dataclasses import replace
 
@@ -30,7 +30,7 @@ WEIGHTS = {"east": 200, "north": 10, "south": 10, "west": 0}
 
 
 def a_world() -> World:
-    name = replace(dns(clusters=tuple(WEIGHTS)), weighted=True)
+    name = replace(dns("shop.example.test.", clusters=tuple(WEIGHTS)), weighted=True)
     workloads = (workload(clusters=placed(*WEIGHTS)),)
     world = World(
         applications=[application(workloads=workloads, dns=(name,), on_shortage=OnShortage.PARTIAL)],
@@ -84,3 +84,17 @@ def test_a_repair_takes_clients_from_a_cluster_that_has_just_returned_only_witho
     probed(world, "east", VerdictKind.UNKNOWN, OK, OK)
     made = world.plan(RunKind.REPAIR, domain=Domain(kind=DomainKind.ZONE, name=ZONE), members_only=True)
     assert bool(made.steps) is repairs
+
+
+@pytest.mark.parametrize(("weights", "standby_weight"), [((100, 20, 180), 100), ((100, 100, 100), 0)])
+def test_a_standby_takes_over_if_the_others_reach_the_floor_but_one_is_overloaded(
+    weights: tuple[int, ...], standby_weight: int
+) -> None:
+    """`north` and `south` end at their `max` of 5, which is 10 of 12 replicas. Those carry half of the clients each, but not 90 %."""
+    world = a_world()
+    (shop,) = world.applications
+    world.applications = [replace(shop, workloads=(workload(clusters=placed(*WEIGHTS, high=5)),), floor=60)]
+    world.record_sets = [replace(world.record_sets[0], weights=(*weights, 0))]
+    for cluster, count in zip(WEIGHTS, (4, 4, 4, 0), strict=True):
+        world.hold(cluster, state(ref(), count))
+    assert weights_after(world.lose("east")) == (0, *weights[1:], standby_weight)

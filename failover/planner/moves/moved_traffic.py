@@ -23,9 +23,11 @@ from failover.planner.placement.eligibility import (
     drained_since_loss,
     failing_while_away,
     is_only_api_unreachable,
+    last_resorts,
 )
 from failover.planner.placement.result import Move
 from failover.planner.records.record_changes import Traffic, plan_traffic
+from failover.planner.records.record_weights import standby_clusters
 from failover.planner.together.groups import published_in
 
 WITHOUT_HEADROOM = ReplicaLoad(utilisation=Fraction(1))
@@ -84,6 +86,19 @@ def moved_traffic(
         weak = _weak_after(fleet, application, moves, serving) - added
         incomplete.update(weak if weak and carry(serving - weak) else ())
     traffic = plan_traffic(fleet, application, added, takes_traffic, carry)
+    standbys = standby_clusters(fleet, application) - fleet.sources
+    if standbys and _overloads(fleet, application, moves, traffic):
+        # The floor counts only the total. One cluster may still be too small for its share, such as one at its `max`.
+        standbys -= last_resorts(fleet, application).keys()
+        with_standbys = plan_traffic(
+            fleet,
+            application,
+            added,
+            takes_traffic,
+            lambda clusters: carry(clusters) and not standbys.isdisjoint(clusters),
+        )
+        if standbys and _serves_more(fleet, application, moves, with_standbys, traffic):
+            traffic = with_standbys
     if not (returning := _republished_clusters(fleet, application, traffic) - added):
         return traffic
     for suffice in (
@@ -109,6 +124,16 @@ def _weak_after(
     return {
         name for move in moves for name in weak_standbys(fleet, application, move.workload, serving, planned)
     }
+
+
+def _overloads(fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic) -> bool:
+    """Whether these DNS changes leave a cluster with more clients than its planned replicas carry."""
+    clients = clients_in(fleet, application).after(traffic.changes)
+    for move in (move for move in moves if traffic.changes and not move.single):
+        need = need_of(fleet, application, move.workload, move.loss.demand)
+        if service(clients, need, dict(move.credited), floor=application.floor).served < 1:
+            return True
+    return False
 
 
 def _republished_clusters(
