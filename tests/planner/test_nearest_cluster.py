@@ -129,3 +129,12 @@ def test_they_are_added_once_and_stay_until_the_failback() -> None:
     assert not world.plan(RunKind.SYNC).scales
     failback = world.judge("west", VerdictKind.HEALTHY).plan(RunKind.FAILBACK, "west", by_person=True)
     assert others(failback) == [12, 12, 12, 12]
+
+
+def test_the_first_of_two_failbacks_leaves_both_clusters_the_replicas_for_the_absent_ones_clients() -> None:
+    world = by_latency(EQUAL, load=StatedLoad(utilisation=0.9), on_shortage=OnShortage.PARTIAL)
+    world.finished(world.lose("west"), run="evacu-1")
+    world.finished(world.lose("north"), run="evacu-2")
+    failback = world.judge("north", VerdictKind.HEALTHY).plan(RunKind.FAILBACK, "north", by_person=True)
+    after = {name: after for name, (_, after) in totals(failback).items()}
+    assert (left_out(failback), after["east"], after["north"]) == ("", 22, 22)  # (12 + 12) * 0.9

@@ -33,15 +33,21 @@ RequestsByApplication = dict[ApplicationName, tuple[PlacementRequest, ...]]
 
 
 def replicas_for_peaks(
-    clients: Clients, need: Need, leaving: Collection[ClusterName] = ()
+    clients: Clients,
+    need: Need,
+    leaving: Collection[ClusterName] = (),
+    returning: Collection[ClusterName] = (),
 ) -> dict[ClusterName, int]:
-    """The replicas for the most clients that each cluster may get once others have left. Empty if DNS fixes the shares.
+    """The replicas for the most clients that each cluster may get once others have left or returned. Empty if DNS fixes the shares.
 
     Under latency or geographic records, any one neighbour may get all clients of an absent cluster. For example, three
     clusters run 12 replicas each, at a cautious utilisation of 5/6. If one leaves, each of the others may get 2/3 of the
     clients, and needs 2/3 * 36 * 5/6 = 20 replicas. That adds 16 replicas, although only 12 were lost.
     """
     staying = {name: share for name, share in clients.shares(need.resting).items() if name not in leaving}
+    staying |= {
+        name: share for name, share in clients.baseline_shares(need.resting).items() if name in returning
+    }
     cautious = replace(need, load=replace(need.load, utilisation=need.load.cautious_utilisation))
     after = service_at(clients, cautious, {}, staying, floor=100)
     return after.least if len(after.divisions) > 1 else {}

@@ -289,7 +289,8 @@ def remove_replacements(
     kept |= Counter(usual_minimums(fleet, application, target.workload, rows.resting))
     if target.has_absent_baseline:
         need = need_of(fleet, application, target.workload)
-        kept |= Counter(replicas_for_peaks(clients_in(fleet, application), need, target.absent))
+        returning = failback_clusters(fleet).intersection(reached)
+        kept |= Counter(replicas_for_peaks(clients_in(fleet, application), need, target.absent, returning))
     excess = _empty_extra_clusters(target, [name for name in raised if name not in kept], excess, reached)
     _remove_replicas(target, raised, excess, weights, kept)
     if making_capacity:
