@@ -12,6 +12,7 @@ from failover.model.errors import Refused
 from failover.model.ids import ApplicationName
 from failover.model.journal import RunState
 from failover.model.policy import Policy, WorkloadRef
+from failover.model.replication import MemberRole
 from tests.support.database_fleet import (
     NORTH,
     ORDERS,
@@ -186,6 +187,19 @@ def test_a_move_that_hangs_without_a_writer_pages_long_before_it_gives_up(member
         assert not moving.done()
         assert "still waiting" in fleet.conditions()["no-writer"].sentence
         await moving
+
+    play(story, database_policy())
+
+
+def test_a_move_whose_target_is_promoted_by_hand_ends_and_pages_within_a_minute() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        moving = asyncio.ensure_future(fleet.carry_out("drain", "north"))
+        await fleet.until(lambda: fleet.orders.changes, seconds=120)
+        south = fleet.orders.members[SOUTH]
+        south.source, south.role = None, MemberRole.WRITER
+        await fleet.until(lambda: "run-partial" in fleet.pages(), seconds=60)
+        assert (await moving).state is RunState.PARTIAL
+        assert fleet.orders.writers() == [SOUTH]
 
     play(story, database_policy())
 

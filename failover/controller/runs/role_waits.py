@@ -17,6 +17,8 @@ from failover.model.replication import FRESH_S, DatabaseState, MemberRole, Membe
 POLL_S, SLOW_POLL_S, FAST_POLL_PERIOD_S = 0.2, 1.0, 60.0
 STEADY_S = 1.0
 """A new primary must report that role for this long."""
+PROMOTED_OUTSIDE_S = 30.0
+"""The wait for a target that answers as a writer before its promotion. It outlasts a stale read, and lets the page come in time."""
 
 
 class RoleWaits:
@@ -83,7 +85,11 @@ class RoleWaits:
         )
         if needs_writer and min(waited_s, state.silent_s(now)) > FRESH_S:
             return _failed(step, "no-writer", f"the writer at {writer} no longer answers")
-        if waited_s > step.deadline_s:
+        # A target that a person has promoted replays nothing more, and clients have no writer until the run ends.
+        was_promoted = step.until is AwaitedMemberState.LAST_POSITION and member.is_now(
+            MemberRole.WRITER, now
+        )
+        if waited_s > (min(step.deadline_s, PROMOTED_OUTSIDE_S) if was_promoted else step.deadline_s):
             return _failed(step, f"not-{step.until}", f"{step.reason}, but after {waited_s:.0f} s: {lacks}")
         return None
 
