@@ -15,7 +15,8 @@ SEEDS ?= 1..1000
 HOURS ?=
 DATABASE_SEEDS ?= 9000001..9000030
 DRILL_SEEDS ?= 8000001..8000030
-STEP_SEEDS ?= 7000001..7000030
+# Few seeds with steps meet the rule `steps-first`, which their marks ask for.
+STEP_SEEDS ?= 7000001..7000090
 VOLUME_SEEDS ?= 6000001..6000030
 UNFIXED := --unfixed tests/simulation/corpus/unfixed.txt $(if $(HOURS),,--strict)
 FRESH ?= 2000
@@ -65,7 +66,7 @@ test-slow: test-servers # tests with real servers, labs, and tests that compute 
 
 # With PYTEST_ARGS nothing is remembered, and one of the two runs may select no test, which pytest reports as 5.
 test-long: export FAILOVER_REQUIRE_SERVERS := 1
-test-long: $(STAMP) ## what does not fit into CI, with real nodes and 260 seeds (MINUTES=30: what has waited longest; MINUTES=0: what is due)
+test-long: $(STAMP) ## what does not fit into CI, with real nodes and 380 seeds (MINUTES=30: what has waited longest; MINUTES=0: what is due)
 	$(if $(filter 0,$(MINUTES))$(filter seeds,$(ONLY)),,$(BIN)/python -m tests.servers.install --long)
 ifeq ($(PYTEST_ARGS),)
 	$(BIN)/python -m tests.rotation $(if $(MINUTES),--minutes '$(MINUTES)') $(if $(ONLY),--only '$(ONLY)') $(if $(RESULTS),--results '$(RESULTS)')
