@@ -7,7 +7,7 @@ from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.model.notifier import MessageEvent
 from failover.paging import incident_pages
 from failover.paging.outbox import PageDelivery, Thread
-from failover.status import incident_ends, of_automation, of_fleet
+from failover.status import incident_ends, incidents, of_automation, of_fleet
 from failover.status.condition import Condition, Severity
 from failover.status.document import Status
 
@@ -65,5 +65,6 @@ def outlasts_the_failback() -> list[Patch]:
     """An incident stays open for an hour after its region is back."""
     return [
         (incident_pages, "_has_failed_back", lambda status, page, hurts: False),
+        (incidents, "has_failed_back", lambda row, status: False),
         *((incident_ends, name, 3600.0) for name in ("CALM_MIN_S", "CALM_MAX_S")),
     ]
