@@ -37,8 +37,7 @@ def with_end(
     at = status["at"]
     if hurt or any(map(_goes_on, causes)):
         relapsed = _has_relapsed(before, hurt)
-        # The share of a short failure sinks while it ends, so only the first one counts.
-        rare = any(_is_rare(one) for one in hurt if one.failure["lasting"] or not before["hurts"])
+        rare = any(_is_rare(failure) for failure in hurt if _is_share_telling(before, failure))
         needed_s = CALM_MAX_S if rare else _calm_needed_s(causes, hurt, status)
         calm_s = max(row["calm_s"] * (2 if relapsed else 1), needed_s)
         return {
@@ -90,6 +89,16 @@ def _calm_needed_s(causes: Sequence[IncidentCause], hurt: Sequence[ClientFailure
         if one.severity is Severity.PAGE
     )
     return max(CALM_AFTER_HARM_S if hurt else CALM_MIN_S, status.get("stable_s", 0.0) if lost else 0.0)
+
+
+def _is_share_telling(before: IncidentRow, hurt: ClientFailure) -> bool:
+    """Whether the failure is new, or has just lasted long enough to page. Any share sinks while its failure ends.
+
+    For example, 27 of 27 requests have failed. The 120 passes that prove the recovery turn that into 18 %.
+    """
+    failing = {clients["application"] for clients in before["clients"] if not clients["until"]}
+    is_new = not before["hurts"] or hurt.application["name"] not in failing
+    return is_new or (hurt.failure["lasting"] and not before["lasting"])
 
 
 def _is_rare(hurt: ClientFailure) -> bool:

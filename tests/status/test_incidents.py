@@ -33,10 +33,10 @@ def cause(
     )
 
 
-def failing(share: float) -> dict[str, Any]:
+def failing(share: float, *, lasting: bool = True) -> dict[str, Any]:
     return {
         "service": "failing",
-        "failures": [{"cluster": "north-1", "cause": "check", "since": time_of(0), "lasting": True}],
+        "failures": [{"cluster": "north-1", "cause": "check", "since": time_of(0), "lasting": lasting}],
         "clusters": [{"cluster": "north-1", "failure": {"share": share}}],
     }
 
@@ -122,6 +122,18 @@ def test_rare_errors_may_be_out_of_sight_for_minutes() -> None:
     history.at(0, SHOP, shop=failing(0.1))
     assert all(history.at(seconds) for seconds in (10, 309))
     assert not history.at(310)
+
+
+@pytest.mark.parametrize(("paged_share", "quiet_s"), [(1.0, 60), (0.1, 300)])
+def test_the_share_after_a_minute_decides_the_wait_and_not_the_one_during_the_recovery(
+    paged_share: float, quiet_s: int
+) -> None:
+    history = History()
+    history.at(0, SHOP, shop=failing(1.0, lasting=False))
+    history.at(60, SHOP, shop=failing(paged_share))
+    history.at(95, SHOP, shop=failing(0.18))
+    assert all(history.at(seconds) for seconds in (100, 99 + quiet_s))
+    assert not history.at(100 + quiet_s)
 
 
 def test_harmless_incidents_do_not_push_out_an_outage() -> None:
