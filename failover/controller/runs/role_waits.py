@@ -18,7 +18,7 @@ POLL_S, SLOW_POLL_S, FAST_POLL_PERIOD_S = 0.2, 1.0, 60.0
 STEADY_S = 1.0
 """A new primary must report that role for this long."""
 PROMOTED_OUTSIDE_S = 30.0
-"""The wait for a target that answers as a writer before its promotion. It outlasts a stale read, and lets the page come in time."""
+"""How long a switchover waits for a target that already answers as a writer, in case that answer is stale."""
 
 
 class RoleWaits:
@@ -85,7 +85,7 @@ class RoleWaits:
         )
         if needs_writer and min(waited_s, state.silent_s(now)) > FRESH_S:
             return _failed(step, "no-writer", f"the writer at {writer} no longer answers")
-        # A target that a person has promoted replays nothing more, and clients have no writer until the run ends.
+        # A target that a person has promoted replays nothing more, and nothing pages until the run ends.
         was_promoted = step.until is AwaitedMemberState.LAST_POSITION and member.is_now(
             MemberRole.WRITER, now
         )

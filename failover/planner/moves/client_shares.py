@@ -38,7 +38,7 @@ def replicas_for_peaks(
     leaving: Collection[ClusterName] = (),
     returning: Collection[ClusterName] = (),
 ) -> dict[ClusterName, int]:
-    """The replicas for the most clients that each cluster may get once others have left or returned. Empty if DNS fixes the shares.
+    """The replicas for the most clients that each cluster may get after a move. Empty if DNS fixes the shares.
 
     Under latency or geographic records, any one neighbour may get all clients of an absent cluster. For example, three
     clusters run 12 replicas each, at a cautious utilisation of 5/6. If one leaves, each of the others may get 2/3 of the

@@ -86,19 +86,11 @@ def moved_traffic(
         weak = _weak_after(fleet, application, moves, serving) - added
         incomplete.update(weak if weak and carry(serving - weak) else ())
     traffic = plan_traffic(fleet, application, added, takes_traffic, carry)
-    standbys = standby_clusters(fleet, application) - fleet.sources
-    if standbys and _overloads(fleet, application, moves, traffic):
-        # The floor counts only the total. One cluster may still be too small for its share, such as one at its `max`.
-        standbys -= last_resorts(fleet, application).keys()
-        with_standbys = plan_traffic(
-            fleet,
-            application,
-            added,
-            takes_traffic,
-            lambda clusters: carry(clusters) and not standbys.isdisjoint(clusters),
+    if standbys := _standbys_for_overload(fleet, application, moves, traffic):
+        relieved = plan_traffic(
+            fleet, application, added, takes_traffic, lambda names: carry(names) and bool(standbys & {*names})
         )
-        if standbys and _serves_more(fleet, application, moves, with_standbys, traffic):
-            traffic = with_standbys
+        traffic = relieved if _serves_more(fleet, application, moves, relieved, traffic) else traffic
     if not (returning := _republished_clusters(fleet, application, traffic) - added):
         return traffic
     for suffice in (
@@ -126,14 +118,22 @@ def _weak_after(
     }
 
 
-def _overloads(fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic) -> bool:
-    """Whether these DNS changes leave a cluster with more clients than its planned replicas carry."""
+def _standbys_for_overload(
+    fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic
+) -> frozenset[ClusterName]:
+    """The standby clusters that could take clients, if these DNS changes overload a cluster; otherwise none.
+
+    The floor counts only the total. One cluster may still be too small for its share, such as one at its `max`.
+    """
+    standbys = standby_clusters(fleet, application) - fleet.sources
+    if not (standbys and traffic.changes):
+        return frozenset()
     clients = clients_in(fleet, application).after(traffic.changes)
-    for move in (move for move in moves if traffic.changes and not move.single):
+    for move in (move for move in moves if not move.single):
         need = need_of(fleet, application, move.workload, move.loss.demand)
         if service(clients, need, dict(move.credited), floor=application.floor).served < 1:
-            return True
-    return False
+            return standbys.difference(last_resorts(fleet, application))
+    return frozenset()
 
 
 def _republished_clusters(
