@@ -213,6 +213,8 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
         return f"Automation {held}, so {effect}. {by_hand if only_warm_up else ''}"
     adaptive = _describe_adaptive(status, outage, by_hand)
     if not outage.confirmed:
+        if _only_recommends(status, outage):
+            return f"Automation only recommends a move. {by_hand}"
         return adaptive or (
             f"Nothing is moved until the outage is confirmed{_pre_scaling_clause(status, outage)}. {by_hand}"
         )
@@ -237,6 +239,12 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
     if not adaptive and waits_for_own_run(status, outage):
         return "Automation moves the traffic after the run that it has under way."
     return adaptive or f"{NO_RUN_YET} {by_hand}"
+
+
+def _only_recommends(status: Status, outage: OutagePlace) -> bool:
+    """Whether all applications that the outage may concern are in mode `recommend`. A database has its own mode."""
+    modes = {one["mode"] for one in status["applications"] if outage.application in ("", one["name"])}
+    return modes == {"recommend"} and not status.get("databases")
 
 
 def _describe_refusal(status: Status, refusal: RefusalRow) -> str:

@@ -93,6 +93,10 @@ def recommended(status: Row) -> Row:
     return status | {"refusals": [refusal], "recommendations": [plan]}
 
 
+def in_mode_recommend(status: Row) -> Row:
+    return status | {"applications": [one | {"mode": "recommend"} for one in status["applications"]]}
+
+
 def with_second_provider(status: Row) -> Row:
     status["clusters"][2]["provider"] = "beta"
     return status
@@ -104,6 +108,12 @@ STORIES = [
         "OUTAGE: region south is DOWN. Automation only recommends",
         "failover evacuate region/south",
         id="mode recommend",
+    ),
+    pytest.param(
+        in_mode_recommend(lose(healthy_fleet(), confirmed=False)),
+        "OUTAGE: region south is DOWN. Automation only recommends",
+        "failover evacuate region/south",
+        id="mode recommend, not confirmed yet",
     ),
     pytest.param(
         with_second_provider(lose(lose(healthy_fleet(), "north")))

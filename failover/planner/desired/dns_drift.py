@@ -250,8 +250,16 @@ def _why_clients_fail(
     )
     if not duty.leaves or forwarded or is_stopped(fleet, application):
         return ""
+    if duty is TrafficDuty.AWAY and _is_just_back(fleet, application, cluster):
+        return ""
     waking = duty is TrafficDuty.UNREADY and _starts_on_demand(fleet, application, cluster)
     return "" if waking else f"{duty.value} {application.name}"
+
+
+def _is_just_back(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    """Whether a run may have restarted the pods there since the probes on which the application's verdict rests."""
+    moving = any(name == application.name for name, _ in fleet.snapshot.busy)
+    return moving and (application.name, cluster) not in fleet.snapshot.services
 
 
 def _starts_on_demand(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
