@@ -280,6 +280,8 @@ class ObservedFleet:
         self._note_workload_signals(policy, name, seen, nodes_result(seen))
         self.former.note(policy, self.inventories.get(name), seen)
         self.inventories[name] = seen
+        if changed := self.own_writes.made_during_read(name, seen.workloads, seen.taken_mono):
+            self.note_workloads(name, changed)
         self.read_at[name] = seen.taken_mono
         self.on_inventory(self.select() or policy)
         await self.former.read(name, cluster, began)
