@@ -152,6 +152,14 @@ def _parse_body[T](body: bytes, read: Callable[[Any], T], what: str) -> T:
         raise web.HTTPBadRequest(text=f"the request body is not a valid {what}: {error}"[:300]) from None
 
 
+def _entry_to_remember(controller: ControllerLike) -> tuple[int, str]:
+    """The journal's last entry and its mark, which only the leader tells.
+
+    A standby can see an entry before the store has confirmed it to the leader, which would then take the entry for lost (I28).
+    """
+    return (controller.journal_head, controller.journal_mark) if controller.acting else (0, "")
+
+
 async def _handle_probe_list(request: web.Request) -> web.Response:
     controller, entry = request.app[CONTROLLER], _authenticate_vantage(request)
 
@@ -160,11 +168,12 @@ async def _handle_probe_list(request: web.Request) -> web.Response:
 
     def answer() -> str:
         fleet, sends_checks = controller.policy.fleet, CHECKS_HEADER in request.headers
+        head, mark = _entry_to_remember(controller)
         listed = ProbeList(
             generation=controller.policy.generation,
             acting=controller.acting,
-            journal_head=controller.journal_head,
-            journal_mark=controller.journal_mark,
+            journal_head=head,
+            journal_mark=mark,
             interval_s=fleet.timing.interval_s,
             timeout_s=fleet.timing.timeout_s,
             jitter=fleet.timing.jitter,
@@ -196,12 +205,14 @@ async def _handle_report(request: web.Request) -> web.Response:
             raise web.HTTPForbidden(
                 text="the report names another vantage: a vantage may only report for itself"
             )
+        taken = controller.receive(report)
+        head, mark = _entry_to_remember(controller)
         return ReportReceipt(
-            taken=controller.receive(report),
+            taken=taken,
             generation=controller.policy.generation,
             acting=controller.acting,
-            journal_head=controller.journal_head,
-            journal_mark=controller.journal_mark,
+            journal_head=head,
+            journal_mark=mark,
             kept=order.version if (order := controller.kept) else "",
             bursts=controller.bursts if controller.acting and CHECKS_HEADER in request.headers else None,
             looks=controller.offered_looks if CHECKS_HEADER in request.headers else (),

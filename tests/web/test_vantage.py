@@ -119,6 +119,16 @@ async def test_it_remembers_the_highest_journal_head_that_it_was_told(controller
     )
 
 
+async def test_it_learns_no_journal_head_from_a_standby(controller: SmallController) -> None:
+    """A standby can be ahead of the leader, which would then take its own journal for restored."""
+    controller.acting = False
+    async with served(controller) as there, looking(there):
+        await until(lambda: len(controller.reports) > 3)
+        assert {report.journal_head for report in controller.reports} == {0}
+        controller.acting = True
+        await until(lambda: controller.reports[-1].journal_head == 7)
+
+
 class Ahead(SystemClock):
     """A clock that shows next year."""
 

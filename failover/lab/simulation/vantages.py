@@ -311,7 +311,7 @@ class Probing:
             self._look(controller.offered_looks)
             if controller.policy.generation != self._generation:
                 self._pull_at = now  # the answer to a report says so
-            if controller.journal_head > head:
+            if controller.acting and controller.journal_head > head:
                 world.journal_heads[state.name] = (controller.journal_head, controller.journal_mark)
             for item, observation in zip(arrived, observations, strict=True):
                 if item.by_name is None:
