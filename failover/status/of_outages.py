@@ -243,7 +243,7 @@ def _describe_failover(status: Status, outage: OutagePlace, by_hand: str) -> str
 
 def _only_recommends(status: Status, outage: OutagePlace) -> bool:
     """Whether all applications that the outage may concern are in mode `recommend`. A database has its own mode."""
-    modes = {one["mode"] for one in status["applications"] if outage.application in ("", one["name"])}
+    modes = {row["mode"] for row in status["applications"] if outage.application in ("", row["name"])}
     return modes == {"recommend"} and not status.get("databases")
 
 

@@ -40,8 +40,9 @@ class ProbeList:
     """Tells a vantage which probes to send. It contains no secrets.
 
     `generation` identifies the active policy. `acting`: the answering controller is the leader. `journal_head`, `journal_mark`:
-    the leader's last journal entry, or 0 from a standby; the vantage reports them back, so that lost entries are noticed.
-    `references`: addresses with which the vantage tests its own network; `interval_s` and `timeout_s` apply to them too.
+    the leader's last journal entry, or 0 from a standby; the vantage reports them back, so that lost entries are
+    noticed. `references`: addresses with which the vantage tests its own network; `interval_s` and `timeout_s` apply
+    to them too.
     """
 
     generation: str

@@ -155,7 +155,8 @@ def _parse_body[T](body: bytes, read: Callable[[Any], T], what: str) -> T:
 def _entry_to_remember(controller: ControllerLike) -> tuple[int, str]:
     """The journal's last entry and its mark, which only the leader tells.
 
-    A standby can see an entry before the store has confirmed it to the leader, which would then take the entry for lost (I28).
+    A standby can see an entry before the store has confirmed it to the leader. If a vantage then reported that
+    entry, the leader would conclude that its journal has lost it (I28).
     """
     return (controller.journal_head, controller.journal_mark) if controller.acting else (0, "")
 

@@ -1,4 +1,4 @@
-"""Finds workload reads that predate this controller's own change, for example from a lagging cache in front of an API server.
+"""Finds workload reads that predate this controller's own change: slow ones, or those from a lagging cache.
 
 A step that relied on such a read would repeat its change, or count replicas that it has already removed.
 """

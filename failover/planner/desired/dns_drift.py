@@ -109,7 +109,7 @@ def _value_drift(
     """Yield the drift of an existing record set: values that are re-enabled, dead, surplus, missing or wrongly weighted."""
     fleet, application, name, duties = one.fleet, one.application, one.name, one.duties
     current, what = values_of(name, held), name.label
-    moving = any(busy == application.name for busy, _ in fleet.snapshot.busy)
+    moving = _has_open_run(fleet, application)
     on = reenabled_by_others(fleet, application, held, duties) if is_steered_by_weight(name, held) else []
     if moving:  # the run may have switched them on itself, unless the zone's memory shows otherwise
         on = [found.value for found in held.resting if found.overwritten and found.value in on]
@@ -203,7 +203,7 @@ def _wrong_region_drift(one: _ApplicationDNSName, current: frozenset[str]) -> It
     """Report a `beside` application whose clients go to a region that the writer has left, so that their writes fail."""
     fleet, application = one.fleet, one.application
     decision = fleet.decisions.get(application.beside) if application.beside is not None else None
-    if decision is None or any(name == application.name for name, _ in fleet.snapshot.busy):
+    if decision is None or _has_open_run(fleet, application):
         return
     found, region_of = decision.situation, fleet.policy.fleet.region_of
     if (writer := found.state.writer) is None or found.state.writing(found.now) != (writer,):
@@ -258,8 +258,11 @@ def _why_clients_fail(
 
 def _is_just_back(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
     """Whether a run may have restarted the pods there since the probes on which the application's verdict rests."""
-    moving = any(name == application.name for name, _ in fleet.snapshot.busy)
-    return moving and (application.name, cluster) not in fleet.snapshot.services
+    return _has_open_run(fleet, application) and (application.name, cluster) not in fleet.snapshot.services
+
+
+def _has_open_run(fleet: FleetView, application: Application) -> bool:
+    return any(name == application.name for name, _ in fleet.snapshot.busy)
 
 
 def _starts_on_demand(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
