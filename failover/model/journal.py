@@ -411,8 +411,9 @@ class StepProgress:
         """Whether the step's change has landed, or may have."""
         if self.state is StepState.INTENDED:
             return True
-        if self.result is None:  # a step may fail before its Job's creation is answered
-            return self.intent is not None and isinstance(self.intent.change, StepJobChange)
+        if self.result is None:  # a step may fail before its request is answered
+            given_up = self.refusal is not None and self.refusal.code == "outcome-unknown"
+            return self.intent is not None and (given_up or isinstance(self.intent.change, StepJobChange))
         return self.result.landed or self.result is EffectResult.UNKNOWN
 
 
