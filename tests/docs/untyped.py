@@ -182,7 +182,7 @@ RUN_IN_ANOTHER_FORM = {
         "python -m tests.outages 07 --seed 2 --tell",
     ),
     "It computes for many minutes. tests/cli/test_simulate.py runs it with a few seeds.": (
-        "failover simulate --seeds 48466017..48466416",
+        "failover simulate --seeds 68466001..68466400",
     ),
     "It computes for minutes. tests/disasters/test_disasters.py runs it with one story and a few random cases.": (
         "make disasters",
