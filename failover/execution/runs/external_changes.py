@@ -76,8 +76,8 @@ class ScaleChanges:
         self._landed: dict[tuple[ClusterName, WorkloadRef, ScaleField], list[LandedScale]] = {}
         self.unsettled: set[tuple[ClusterName, WorkloadRef]] = set()
         """Workloads with a journaled change whose effect is not known yet."""
-        self.unanswered: dict[tuple[ClusterName, WorkloadRef], int] = {}
-        """The count that a workload's last change asked for, if nobody learned whether it was applied."""
+        self.unanswered: dict[tuple[ClusterName, WorkloadRef, ScaleField], int] = {}
+        """The number that a field's last change asked for, if nobody learned whether it was applied."""
         self.moving = {
             run.id for run in runs if run.plan.run_kind.answers_loss or run.plan.run_kind is RunKind.DRAIN
         }
@@ -85,12 +85,12 @@ class ScaleChanges:
         for run in runs:
             for step in run.plan.scales:
                 progress = run.steps[step.id]
+                key = (step.cluster, step.workload, step.field)
                 if progress.result is not None and progress.result.landed:
-                    key = (step.cluster, step.workload, step.field)
                     self._landed.setdefault(key, []).append((run.id, step, last_write(step, progress)))
-                    self.unanswered.pop((step.cluster, step.workload), None)
+                    self.unanswered.pop(key, None)
                 elif progress.may_have_applied:
-                    self.unanswered[step.cluster, step.workload] = step.after
+                    self.unanswered[key] = step.after
                 if progress.state is StepState.INTENDED:
                     self.unsettled.add((step.cluster, step.workload))
 
@@ -199,7 +199,7 @@ def find_overwritten_scales(
         between = min(step.before, step.after) < other.value < max(step.before, step.after)
         if between and run not in changes.moving and other.manager.startswith(DELIVERY_TOOLS):
             continue  # Git has a new count, which a hold may have delayed until the failback
-        if other.value == changes.unanswered.get((cluster, ref)):
+        if other.value == changes.unanswered.get((cluster, ref, step.field)):
             continue  # a later change by failover has landed, although its run gave up on it
         if (cluster, ref) not in changes.unsettled:
             found.append(
