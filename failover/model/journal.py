@@ -412,8 +412,9 @@ class StepProgress:
         if self.state is StepState.INTENDED:
             return True
         if self.result is None:  # a step may fail before its request is answered
-            given_up = self.refusal is not None and self.refusal.code == "outcome-unknown"
-            return self.intent is not None and (given_up or isinstance(self.intent.change, StepJobChange))
+            return self.intent is not None and (
+                self.state is StepState.FAILED or isinstance(self.intent.change, StepJobChange)
+            )
         return self.result.landed or self.result is EffectResult.UNKNOWN
 
 

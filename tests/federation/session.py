@@ -163,7 +163,10 @@ def _lose(session: Session) -> None:
     session.world.lose()
     session.evacuated()
     session.type("failover status")
-    told = session.type("failover audit show -n 1000 | grep -E ' effect .* west-1: .*/web' | tail -n 5")
+    # A conflict changes nothing. It occurs if the evacuation takes over while pre-scaling creates an object.
+    told = session.type(
+        "failover audit show -n 1000 | grep -E ' effect .* west-1: .*/web' | grep -v ': conflict: ' | tail -n 5"
+    )
     places = [told.find(text) for text in CREATED]
     session.claim(
         "west-1 got what it lacked, and its replicas after that",
