@@ -47,6 +47,8 @@ secrets:                     # the names of the Secrets
 service:
   type: LoadBalancer         # or NodePort
   address: ""                # the Service's external address; default: the load balancer's address
+  # With etcd, set source ranges, or the annotation failover/etcd-access: `private` if your network keeps the internet out,
+  # `public` to let anybody reach etcd's ports. `failover install` sets it for private addresses and internal load balancers.
   annotations: {}
   loadBalancerClass: ""      # cannot change once the Service exists
   loadBalancerSourceRanges: []

@@ -9,7 +9,7 @@ import pytest
 from failover.cli import exit_codes
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
-from failover.cli.install import clouds
+from failover.cli.install import etcd_access
 from failover.cli.install.installer import Installer
 from failover.cli.install.options import InstallOptions
 from failover.cli.install.policy_edits import edited_texts, ranges_to_allow, refused_references
@@ -18,7 +18,6 @@ from failover.cli.install.survey import Layout
 from failover.cli.membership.field_edits import write_texts
 from failover.policy import load
 from tests.cli.running import ROOT
-from tests.install.test_choices import GKE, site_with
 
 NAMES = ("east", "south", "west")
 ETCD = chart_defaults()["etcd"]["image"]
@@ -154,29 +153,8 @@ def test_other_forbidden_references_stay_refused(policies: Path, reference: str,
     assert stopped.value.code == exit_codes.USAGE
 
 
-@pytest.mark.parametrize(
-    ("etcd", "service", "host", "warns"),
-    [
-        (True, {}, "", True),
-        (False, {}, "", False),
-        (True, {}, "10.0.0.1", False),
-        (True, {"loadBalancerSourceRanges": ["192.0.2.0/24"]}, "", False),
-        (True, {"loadBalancerSourceRanges": ["192.0.2.0/24", "0.0.0.0/0"]}, "", True),
-        (True, {"annotations": clouds.INTERNAL["GKE"]}, "", False),
-        (True, {"annotations": clouds.INTERNAL["AKS"]}, "", True),
-        (True, {"type": "NodePort"}, "node.example.test", True),
-        (True, {"type": "NodePort"}, "fd00::1", False),
-    ],
-)
-def test_etcd_counts_as_public_unless_something_shields_it(
-    etcd: bool, service: Data, host: str, warns: bool
-) -> None:
-    site = site_with(GKE, values={"etcd": {"enabled": etcd}, "service": service})
-    site.address = {"host": host} if host else None
-    assert bool(list(clouds.public_etcd_warnings([site]))) == warns
-
-
 def test_the_plan_warns_of_a_public_etcd(policies: Path, capsys: pytest.CaptureFixture[str]) -> None:
     sites = [controller(name, {"enabled": True}) for name in NAMES]
     sites[1].values["service"] = {"loadBalancerSourceRanges": ["10.0.0.0/8"]}
+    etcd_access.decide(sites, accepts_public=True)
     assert "Warning: etcd in east, west " in plan(policies, capsys, sites)

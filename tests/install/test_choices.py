@@ -21,7 +21,7 @@ from failover.cli.install.survey import Layout
 from failover.cli.install.values import with_proposals
 from failover.rendering.releases import render_chart
 from failover.web.served_certificate import warning_of
-from tests.install.test_parts import THREE
+from tests.install.test_parts import LIMITED, THREE
 
 EKS = {"/version": {"gitVersion": "v1.34.1-eks-113cf36"}}
 AUTO_MODE = EKS | {
@@ -122,7 +122,13 @@ def test_the_class_can_change_until_a_claim_is_bound(volume: str, refused: bool)
 def test_the_chart_sets_architecture_quota_and_live_page() -> None:
     def pods(**more: Any) -> list[Data]:
         text = render_chart(
-            {"controllers": THREE, "etcd": {"enabled": True}, "architecture": "amd64", **more}
+            {
+                "controllers": THREE,
+                "etcd": {"enabled": True},
+                "service": LIMITED,
+                "architecture": "amd64",
+                **more,
+            }
         )
         return [
             one["spec"]["template"]

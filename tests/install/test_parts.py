@@ -25,6 +25,7 @@ THREE = [
     {"name": name, "host": f"{name}.test", "port": 1, "etcdPort": 2, "peerPort": 3}
     for name in ("my-cluster", "b", "c")
 ]
+LIMITED = {"loadBalancerSourceRanges": ["10.0.0.0/8"]}
 
 
 @pytest.mark.parametrize(
@@ -49,7 +50,7 @@ def test_a_field_is_set_and_the_rest_stays(text: str) -> None:
     [
         ({"controllers": THREE[:2]}, "two survive"),
         ({"controllers": THREE}, "need etcd.enabled"),
-        ({"etcd": {"enabled": True}}, "needs three"),
+        ({"etcd": {"enabled": True}, "service": LIMITED}, "needs three"),
         ({"vantage": {"enabled": True}}, "a vantage already"),
         ({"controller": {"enabled": False}}, "dashboard.enabled needs"),
         ({"replicas": 3}, "replicas"),
@@ -68,7 +69,9 @@ def test_the_chart_holds_no_secret_and_blocks_no_drain() -> None:
         for name in ("etcd", "heartbeat", "networkPolicy", "serviceMonitor", "alertRules")
     }
     found = {
-        one["kind"]: one for one in yaml.safe_load_all(render_chart({"controllers": THREE, **on})) if one
+        one["kind"]: one
+        for one in yaml.safe_load_all(render_chart({"controllers": THREE, "service": LIMITED, **on}))
+        if one
     }
     assert not found.keys() & {"Secret", "PodDisruptionBudget"}
     assert found.keys() >= {"NetworkPolicy", "ServiceMonitor", "PriorityClass"}

@@ -69,6 +69,8 @@ def test_a_witness_makes_three_of_two_sites(fleet: Installation) -> None:
     write_policies(fleet)
     images = f"--image {IMAGE} --image central={NEXT_IMAGE}"
     line = f"failover install east west central {images} {policies.REFERENCE_OPTIONS} --yes {PATIENTLY}"
+    assert re.search("west: its load balancer on GKE is not internal", fleet.type(line, exits.REFUSED))
+    line += " --public-etcd"
     assert re.search("volume provisioner [^.]*docs/guides/clouds.md#eks", fleet.type(line, exits.ERROR))
     fleet.regions["east"].apply(EBS_DRIVER)
 

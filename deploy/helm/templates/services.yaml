@@ -2,7 +2,20 @@
 {{- $ports := dict }}
 {{- if .Values.controller.enabled }}{{ $_ := set $ports "api" 7443 }}{{ end }}
 {{- if .Values.dashboard.enabled }}{{ $_ := set $ports "dashboard" 7480 }}{{ end }}
-{{- if .Values.etcd.enabled }}{{ $_ := merge $ports (dict "etcd" 2379 "peer" 2380) }}{{ end }}
+{{- if .Values.etcd.enabled }}
+{{- $access := get (default dict .Values.service.annotations) "failover/etcd-access" }}
+{{- /* A range that is wider than a /8 keeps nobody out, except IPv6's private one. */}}
+{{- $limited := not (empty .Values.service.loadBalancerSourceRanges) }}
+{{- range .Values.service.loadBalancerSourceRanges }}
+{{- if and (regexMatch "/[0-7]$" (trim .)) (not (regexMatch "^[fF][cdCD]" (trim .))) }}{{ $limited = false }}{{ end }}
+{{- end }}
+{{- if or $limited (has $access (list "private" "public" "checked")) }}
+{{- $_ := merge $ports (dict "etcd" 2379 "peer" 2380) }}
+{{- else if not (or .Values.servicesOnly (eq $access "closed")) }}
+{{- /* Leaving the ports out instead would cost an upgraded installation its quorum. */}}
+{{- fail "etcd could be open to the internet: set service.loadBalancerSourceRanges, or in service.annotations `failover/etcd-access: private` if an internal load balancer or a firewall keeps the internet out, or `failover/etcd-access: public` to accept that anybody can overload etcd" }}
+{{- end }}
+{{- end }}
 # The controller and etcd share one load balancer: each port goes to the pod that has a port of that name.
 apiVersion: v1
 kind: Service

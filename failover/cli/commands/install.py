@@ -41,6 +41,13 @@ AdoptInstallation = Annotated[
         help="When reinstalling: take over the earlier installation's DNS records and allow failovers again, without asking.",
     ),
 ]
+PublicEtcd = Annotated[
+    bool,
+    typer.Option(
+        "--public-etcd",
+        help="Open etcd's ports even where the internet can reach them, so that anybody can overload etcd.",
+    ),
+]
 OlderFiles = Annotated[
     list[str] | None,
     _option(
@@ -136,6 +143,7 @@ def install(
     ] = "",
     restore: Restore = "",
     adopt: AdoptInstallation = False,
+    public_etcd: PublicEtcd = False,
     no_backup: NoBackup = False,
     older_file: OlderFiles = None,
     override: RestoreOverrides = None,
@@ -173,6 +181,7 @@ def install(
         replace=replace,
         restore=restore,
         adopt=adopt,
+        public_etcd=public_etcd,
         backup=not no_backup,
         older_files=tuple(older_file or ()),
         print_to=print_to,

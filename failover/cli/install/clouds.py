@@ -4,10 +4,8 @@ For example, on EKS it asks for a Network Load Balancer (NLB). The user's `--val
 which failover is installed. The values follow the vendors' documentation, which docs/guides/clouds.md cites.
 """
 
-from collections.abc import Collection, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
-from ipaddress import ip_network
 
 from failover.cli.install.site import CORE, Data, Site, wait
 
@@ -126,7 +124,7 @@ def _asks_for_internal(annotations: Data, cloud: Cloud) -> bool:
     return any(str(annotations.get(key, "")).lower() == value for key, value in INTERNAL[cloud.name].items())
 
 
-def _is_internal(annotations: Data, balancer_class: str, cloud: Cloud) -> bool:
+def is_internal(annotations: Data, balancer_class: str, cloud: Cloud) -> bool:
     """Whether the cloud's load balancer controller would make this load balancer internal."""
     if cloud is not EKS:
         return _asks_for_internal(annotations, cloud)
@@ -160,41 +158,13 @@ def describe_new_ports(site: Site) -> Iterator[str]:
             f"{begin} open at the cluster's load balancer. Your annotations ask for an internal load "
             "balancer, but it will be public if the provider does not support them."
         )
-    elif cloud is not None and _is_internal(annotations, balancer_class, cloud):
+    elif cloud is not None and is_internal(annotations, balancer_class, cloud):
         yield f"{begin} open at an internal load balancer. Make sure that the other regions and this machine can reach it."
     else:
         yield (
-            f"{begin} public at its load balancer, behind TLS and a token or a client certificate. To "
+            f"{begin} {'public' if cloud else 'open'} at its load balancer, behind TLS and a token or a client certificate. To "
             "restrict access, set `service.loadBalancerSourceRanges` in --values."
         )
-
-
-def public_etcd_warnings(sites: Sequence[Site]) -> Iterator[str]:
-    """Yield one warning for all clusters whose values leave etcd open to any address, also if it is open already."""
-    if names := [one.name for one in sites if "etcd" in one.parts and _may_be_public(one)]:
-        yield (
-            f"Warning: etcd in {', '.join(names)} will be open to the internet, unless your network blocks it. "
-            "etcd demands a client certificate, but anyone who can connect can overload it, and nothing fails over "
-            "without etcd. Use an internal load balancer or set `service.loadBalancerSourceRanges` in --values; "
-            "protect node ports with a firewall (docs/guides/installation.md)."
-        )
-
-
-def _may_be_public(site: Site) -> bool:
-    """Whether neither a private address, source ranges nor an internal load balancer shields the Service."""
-    service = site.chart_values["service"]
-    with suppress(ValueError):  # a host name, or no address yet
-        if not ip_network((site.address or {}).get("host", "")).is_global:
-            return False
-    if service["type"] == "NodePort":
-        return True
-    if (ranges := service["loadBalancerSourceRanges"]) and not any(
-        one.strip().endswith("/0") for one in ranges
-    ):
-        return False
-    cloud, before = cloud_of(site), site.get(f"{CORE}/services/failover").get("spec", {})
-    balancer_class = before.get("loadBalancerClass") or service["loadBalancerClass"]
-    return cloud is None or not _is_internal(service["annotations"], balancer_class, cloud)
 
 
 def describe_proposed_values(site: Site) -> Iterator[str]:

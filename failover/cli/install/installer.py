@@ -23,6 +23,7 @@ from failover.cli.install import (
     checks,
     clouds,
     conclusion,
+    etcd_access,
     files,
     first_store,
     incidents,
@@ -353,7 +354,7 @@ class Installer:
             yield from backup_volume.plan_sentences(site)
             if site.name == self._wanted.replace and site.runs("etcd"):
                 yield f"The etcd member in cluster {site.name} is ready, so it is not replaced despite --replace."
-        yield from clouds.public_etcd_warnings(controllers)
+        yield from etcd_access.plan_sentences(controllers)
         yield from (*self._kept_files, *self._layout.skipped)
 
     # -- the controllers -----------------------------------------------------------------------------------------------

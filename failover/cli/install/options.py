@@ -36,5 +36,6 @@ class InstallOptions:
     gitops: bool = False
     timeout_s: float = 300.0
     adopt: bool = False
+    public_etcd: bool = False
     yes: bool = False
     dry_run: bool = False

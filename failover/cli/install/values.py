@@ -11,7 +11,7 @@ import yaml
 
 from failover.cli import exit_codes
 from failover.cli.exit_codes import Stop
-from failover.cli.install import backup_volume
+from failover.cli.install import backup_volume, etcd_access
 from failover.cli.install.clouds import cloud_of, proposed_service
 from failover.cli.install.options import InstallOptions
 from failover.cli.install.site import CORE, PORTS, Data, Site, chart_defaults, merged
@@ -32,7 +32,7 @@ HOST = re.compile(r"[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|[0-9a-fA-F]*:[0-9a-f
 def choose_values(
     layout: Layout, policy: Policy, wanted: InstallOptions, images: Mapping[Site, Data]
 ) -> None:
-    """Set each cluster's values. Raises Stop for values that the chart refuses."""
+    """Set each cluster's values. Raises Stop for values that the chart refuses, or that open etcd to the internet."""
     files, hosts = (
         by_site(layout.sites, wanted.values, "--values"),
         by_site(layout.controllers, wanted.addresses, "--address"),
@@ -79,6 +79,7 @@ def choose_values(
             f"two clusters would have the same address {same[0]}: give each cluster its own with --address CLUSTER=HOST",
         )
     read_addresses(layout)
+    etcd_access.decide(layout.controllers, accepts_public=wanted.public_etcd)
     for site in layout.sites:
         try:
             releases.render_chart(site.values)
@@ -87,6 +88,7 @@ def choose_values(
                 exit_codes.USAGE,
                 f"{site.name}: {error}\n  Nothing was changed. To see all supported Helm values, run `failover unpack chart DIR`.",
             ) from None
+    etcd_access.refuse_exposure(layout.controllers, "Nothing was changed.")
     for site in layout.controllers:
         backup_volume.fit_values(site, by_helm=not wanted.gitops and wanted.print_to is None)
 
