@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 import dns.name
 import dns.rdatatype
 
+from failover.dnszones.neighbours import NameFinding
 from failover.dnszones.readback.authoritative import (
     NameServerClient,
     NameServerSilent,
@@ -18,6 +19,7 @@ from failover.dnszones.wire.names import absolute_name, rdata_type
 from failover.model.errors import TargetError
 from failover.model.expiry import expiry_warnings
 from failover.model.inventory import PermissionProblem
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 from failover.model.records import ServerAnswer
 from failover.model.zones import Zone, ZoneServer
 
@@ -81,10 +83,26 @@ async def _check_server(zone: Zone, server: ZoneServer, serial: int | None) -> l
     return []
 
 
+def refused_updates(
+    sentence: str, name: str = "", record_type: str = "", *, application: str = ""
+) -> NameFinding:
+    """The zone certainly refuses changes of this DNS name, of this application's names or, without either, of all."""
+    scope = ObstacleScope(
+        kind=ObstacleKind.UPDATES_REFUSED, subject=name, record_type=record_type, application=application
+    )
+    return NameFinding(sentence, stays=True, defeats=scope)
+
+
 def as_zone_problems(
-    zone: Zone, problems: Sequence[str], warnings: Sequence[str] = ()
+    zone: Zone, problems: Sequence[str | NameFinding], warnings: Sequence[str] = ()
 ) -> tuple[PermissionProblem, ...]:
     """Wraps problem and warning messages as `PermissionProblem`s."""
-    return tuple(PermissionProblem(target=zone.name, sentence=item) for item in problems) + tuple(
-        PermissionProblem(target=zone.name, sentence=item, warning=True) for item in warnings
+    wrapped = []
+    for problem in problems:
+        finding = NameFinding(problem, stays=True) if isinstance(problem, str) else problem
+        defeats = (finding.defeats,) if finding.defeats else ()
+        wrapped.append(PermissionProblem(target=zone.name, sentence=finding.sentence, defeats=defeats))
+    return (
+        *wrapped,
+        *(PermissionProblem(target=zone.name, sentence=item, warning=True) for item in warnings),
     )

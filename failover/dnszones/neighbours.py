@@ -13,6 +13,7 @@ from failover.dnszones.address_hints import HINTS, HTTPS, ServiceBinding, bindin
 from failover.dnszones.steering.routing_records import endpoint_key
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ZoneName
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 from failover.model.policy import Policy
 from failover.model.records import WIRE_TYPES, RecordType
 
@@ -42,10 +43,14 @@ OCTODNS_LABEL = "_owner"
 
 
 class NameFinding(NamedTuple):
-    """A problem with a DNS name. `stays`: clients will certainly stay at a cluster of the fleet, or the change will be reverted."""
+    """A problem with a DNS name. `stays`: clients will certainly stay at a cluster of the fleet, or the change will be reverted.
+
+    `defeats` puts it on the list of obstacles.
+    """
 
     sentence: str
     stays: bool
+    defeats: ObstacleScope | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,8 +84,11 @@ class ZonePolicyContext:
 
     def clusters_at(self, values: Iterable[str]) -> str:
         """The clusters behind these addresses and host names, as a sentence names them; "" for none."""
+        return ", ".join(self.clusters_behind(values))
+
+    def clusters_behind(self, values: Iterable[str]) -> tuple[str, ...]:
         found = (self.clusters.get(endpoint_key(value.removeprefix(ALIAS))) for value in values)
-        return ", ".join(dict.fromkeys(cluster for cluster in found if cluster))
+        return tuple(dict.fromkeys(cluster for cluster in found if cluster))
 
 
 def neighbour_queries(names: Sequence[RecordKey], apex: str) -> tuple[RecordKey, ...]:
@@ -102,9 +110,10 @@ def findings(
     plain = list(dict.fromkeys(name for name, _ in names if name not in steered))
     managed = frozenset((*names, *((name, kind.value) for name in steered for kind in WIRE_TYPES)))
     marked = owner_sentences(plain, records, around.create_only)
-    told = (*marked.values(), *(delegation_of(name, records, apex) for name in plain))
+    delegated = {name: sentence for name in plain if (sentence := delegation_of(name, records, apex))}
     found = [
-        *(NameFinding(sentence, stays=True) for sentence in told if sentence),
+        *(_obstacle(sentence, ObstacleKind.OTHER_OWNER, name) for name, sentence in marked.items()),
+        *(_obstacle(sentence, ObstacleKind.DELEGATED, name) for name, sentence in delegated.items()),
         *_encrypted_owner_records([name for name in plain if name not in around.create_only], records),
         *_suffixed_owner_records({*plain} - {*marked, *around.create_only}, records),
         *_hidden_by_fences(managed, records, around, apex),
@@ -116,7 +125,9 @@ def findings(
             for owner, kind, text in bindings.get(key[0], ()):
                 if text.startswith(ALIAS):
                     found.append(
-                        _unmoved_record_finding(f"{owner} {kind}", (text,), around, "remove that record")
+                        _unmoved_record_finding(
+                            f"{owner} {kind}", (text,), around, "remove that record", key[0]
+                        )
                     )
                     continue
                 follows = owner == key[0] and kind == HTTPS and key[0] not in steered
@@ -125,6 +136,12 @@ def findings(
         if key[0].startswith(WILDCARD):
             found += _wildcard_exceptions(key[0], managed, records, around)
     return list(dict.fromkeys(found))
+
+
+def _obstacle(sentence: str, kind: ObstacleKind, name: str, clusters: tuple[str, ...] = ()) -> NameFinding:
+    return NameFinding(
+        sentence, stays=True, defeats=ObstacleScope(kind=kind, subject=name, clusters=clusters)
+    )
 
 
 # -- other tools -------------------------------------------------------------------------------------------------------
@@ -282,7 +299,9 @@ def _binding_findings(
     if binding.target:
         if binding.target not in around.names:
             values = (binding.target, *(value for found in hints.values() for value in found))
-            yield _unmoved_record_finding(what, values, around, f"point the record at {name}, or remove it")
+            yield _unmoved_record_finding(
+                what, values, around, f"point the record at {name}, or remove it", name
+            )
         return
     for family, found in hints.items():
         if not found:
@@ -293,9 +312,10 @@ def _binding_findings(
                 found,
                 around,
                 f"remove the record's {HINTS[family]} parameter, or let the policy publish {family} records as well",
+                name,
             )
         elif not follows:
-            yield _unmoved_record_finding(what, found, around, f"remove its {HINTS[family]}")
+            yield _unmoved_record_finding(what, found, around, f"remove its {HINTS[family]}", name)
         elif family.value == kind:
             yield NameFinding(_describe_hints(what, family, found, records.get(key, ())), stays=False)
 
@@ -315,15 +335,16 @@ def _describe_hints(what: str, family: RecordType, hinted: Sequence[str], publis
 
 
 def _unmoved_record_finding(
-    what: str, values: Sequence[str], around: ZonePolicyContext, remedy: str
+    what: str, values: Sequence[str], around: ZonePolicyContext, remedy: str, name: str = ""
 ) -> NameFinding:
+    """`name`: the DNS name whose moves the record defeats, if it leads to a cluster."""
     where = around.clusters_at(values)
     shown = ", ".join(values[:SHOWN_MAX])
     told = f"{shown} ({where})" if where else shown
-    return NameFinding(
-        f"{what} sends clients to {told}, and a failover does not change this record: {remedy}",
-        stays=bool(where),
-    )
+    sentence = f"{what} sends clients to {told}, and a failover does not change this record: {remedy}"
+    if where and name:
+        return _obstacle(sentence, ObstacleKind.UNMOVED_RECORD, name, around.clusters_behind(values))
+    return NameFinding(sentence, stays=bool(where))
 
 
 # -- wildcards -----------------------------------------------------------------------------------------------------------
@@ -341,7 +362,8 @@ def _wildcard_exceptions(
                 f"{name} {kind} would still point to {where} after a failover, because this record takes precedence over "
                 f"the wildcard {wildcard}: add the DNS name to the policy, or remove the record"
             )
-            yield NameFinding(sentence, stays=True)
+            clusters = around.clusters_behind(records[name, kind])
+            yield _obstacle(sentence, ObstacleKind.UNMOVED_RECORD, wildcard, clusters)
 
 
 def _hidden_by_fences(

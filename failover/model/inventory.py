@@ -19,6 +19,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.images import Images
 from failover.model.listings import WorkloadListing
 from failover.model.objects import ObjectRef, Progress, Readiness
+from failover.model.obstacles import ObstacleScope
 from failover.model.policy import WorkloadRef
 from failover.model.resources import NOTHING, ONE_POD, Resources, first_fit, minus, replicas_that_fit, total
 from failover.model.scheduling import ANYWHERE, Scheduling
@@ -444,6 +445,8 @@ class PermissionProblem:
     """The sentence without its `subject`. Problems with the same cause are printed as one."""
     subject: str = later("")
     """The object concerned, as `kind/namespace/name`."""
+    defeats: tuple[ObstacleScope, ...] = later(())
+    """The moves that are certainly in vain because of this problem."""
 
 
 def describe_unknown_capacity(clusters: tuple[ClusterName, ...]) -> str:

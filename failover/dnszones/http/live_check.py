@@ -8,8 +8,14 @@ import dns.rdatatype
 from failover.dnszones.http.delta import keys_of
 from failover.dnszones.http.listing import Listed
 from failover.dnszones.http.provider_records import RecordKey, fence_key
-from failover.dnszones.live_check import as_zone_problems, check_expiry, check_names, check_servers
-from failover.dnszones.neighbours import ZonePolicyContext, findings
+from failover.dnszones.live_check import (
+    as_zone_problems,
+    check_expiry,
+    check_names,
+    check_servers,
+    refused_updates,
+)
+from failover.dnszones.neighbours import NameFinding, ZonePolicyContext, findings
 from failover.dnszones.readback.delegated_servers import DelegatedServers
 from failover.dnszones.readback.delegation import compare_name_servers
 from failover.dnszones.wire.names import absolute_name
@@ -42,24 +48,31 @@ async def check_zone(
     quotas: Callable[[], Awaitable[tuple[Quota, ...]]],
     delegated: DelegatedServers,
     list_all: Callable[[], Awaitable[Listed]],
-    locked: Callable[[Collection[RecordKey]], Awaitable[list[str]]],
+    locked: Callable[[Collection[RecordKey]], Awaitable[dict[RecordKey, str]]],
     around: ZonePolicyContext,
 ) -> tuple[PermissionProblem, ...]:
     """Every problem that can be found now. Never raises TargetError."""
     steered = [key for key in names if key[1] == RecordType.STEERED]
-    good, problems = check_names(zone, [key for key in names if key not in steered])
+    good, misnamed = check_names(zone, [key for key in names if key not in steered])
+    problems: list[str | NameFinding] = [*misnamed]
     asked = [*((name.to_text(), dns.rdatatype.to_text(kind)) for name, kind in good), *steered]
     warnings = check_expiry(zone)
     try:
         servers, said = await describe()
         records = {key: item.values for key, item in (await list_all()).items()}
         state = await read(asked, ())
-        fences = [fence_key(ApplicationName(one), absolute_name(zone.apex)) for one in around.applications]
-        problems += await locked({*keys_of(asked), *fences})
+        fences = {
+            fence_key(ApplicationName(one), absolute_name(zone.apex)): one for one in around.applications
+        }
+        for key, sentence in (await locked({*keys_of(asked), *fences})).items():
+            if key in fences:  # every change of the application writes it
+                problems.append(refused_updates(sentence, application=fences[key]))
+            else:
+                problems.append(refused_updates(sentence, *key))
         found = findings(asked, records, around, absolute_name(zone.apex).to_text())
     except TargetError as error:
         return as_zone_problems(zone, [*problems, str(error)], warnings)
-    problems += [item.sentence for item in found if item.stays]
+    problems += [item for item in found if item.stays]
     warnings += [item.sentence for item in found if not item.stays]
     warnings += [*said, *await _check_quotas(quotas)]
     problems += [

@@ -157,9 +157,9 @@ class ProviderZone(ScratchRemoval, ProviderObjects):
     def _progress(self, change: str) -> ChangeProgress:
         """Whether the provider says that its name servers have the change. That is no proof: they are asked as well."""
 
-    async def _locked(self, keys: Collection[RecordKey]) -> list[str]:
+    async def _locked(self, keys: Collection[RecordKey]) -> dict[RecordKey, str]:
         """A sentence for each of these record sets that the provider has locked against changes. Raises TargetError."""
-        return []
+        return {}
 
     async def _record_sets_used(self) -> Quota | None:
         """The number of record sets in the zone, and the limit, if the provider tells one. Raises TargetError."""

@@ -11,8 +11,16 @@ import dns.rdatatype
 import dns.update
 
 from failover.dnszones.address_hints import HTTPS
-from failover.dnszones.live_check import Question, as_zone_problems, check_expiry, check_names, check_servers
+from failover.dnszones.live_check import (
+    Question,
+    as_zone_problems,
+    check_expiry,
+    check_names,
+    check_servers,
+    refused_updates,
+)
 from failover.dnszones.neighbours import (
+    NameFinding,
     RecordKey,
     RecordValues,
     ZonePolicyContext,
@@ -23,8 +31,9 @@ from failover.dnszones.readback.delegated_servers import DelegatedServers
 from failover.dnszones.readback.delegation import compare_name_servers
 from failover.dnszones.wire.answers import RRsetAnswer, refused_update
 from failover.dnszones.wire.names import FENCE_LABEL, absolute_name
-from failover.model.errors import TargetError
+from failover.model.errors import Rejected, TargetError
 from failover.model.inventory import PermissionProblem
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 from failover.model.zones import Zone
 
 AskServer = Callable[[dns.name.Name, dns.rdatatype.RdataType], Awaitable[RRsetAnswer]]
@@ -69,14 +78,14 @@ async def check_zone(
         return as_zone_problems(zone, [str(error)])
     if found.rrset is None:
         return as_zone_problems(zone, [f"the primary name server has no zone {zone.apex}"])
-    good, problems = check_names(zone, names)
-    problems += await _check_name_conflicts(good, look_up)
+    good, misnamed = check_names(zone, names)
+    problems: list[str | NameFinding] = [*misnamed, *await _check_name_conflicts(good, look_up)]
     problems += await _check_updates(zone, apex, good, exchange)
     warnings = await _check_name_servers(zone, apex, ask)
     keys = [(name.to_text(), dns.rdatatype.to_text(kind)) for name, kind in good]
     records = await _neighbours(keys, apex, look_up, exchange)
     beside = findings(keys, records, around, apex.to_text())
-    problems += [item.sentence for item in beside if item.stays]
+    problems += [item for item in beside if item.stays]
     problems += await _check_hints(keys, records, apex, exchange)
     warnings += [item.sentence for item in beside if not item.stays]
     warnings += check_expiry(zone)
@@ -102,7 +111,7 @@ async def _check_updates(
     apex: dns.name.Name,
     names: Sequence[Question],
     exchange: Exchange,
-) -> list[str]:
+) -> list[str | NameFinding]:
     """Test whether the key may update the zone at all, and then whether it may update these names and the fence."""
     general = dns.update.UpdateMessage(apex)
     general.present(apex, dns.rdatatype.SOA)
@@ -110,17 +119,20 @@ async def _check_updates(
         answer = await exchange(general)
         if answer.rcode() != dns.rcode.NOERROR:
             key = general.keyname.to_text(omit_final_dot=True) if general.keyname is not None else ""
-            return [str(refused_update(answer.rcode(), zone=zone.name, apex=zone.apex, key=key))]
+            refusal = refused_update(answer.rcode(), zone=zone.name, apex=zone.apex, key=key)
+            return [refused_updates(str(refusal)) if isinstance(refusal, Rejected) else str(refusal)]
         fence = absolute_name(f"{FENCE_LABEL}.rehearsal.{zone.apex}")
         wanted = [*names, (fence, dns.rdatatype.TXT)]
         if await _may_update(apex, wanted, exchange):
             return []
-        problems = []
+        problems: list[str | NameFinding] = []
         for item in wanted[-NAMED_MAX:]:
             if not await _may_update(apex, [item], exchange):
                 kind = dns.rdatatype.to_text(item[1])
+                sentence = f"the primary refuses updates of {item[0]} {kind}; grant them to the TSIG key in the name server's update policy"
+                # The tested fence is no application's, and a server may allow just theirs.
                 problems.append(
-                    f"the primary refuses updates of {item[0]} {kind}; grant them to the TSIG key in the name server's update policy"
+                    sentence if item[0] == fence else refused_updates(sentence, str(item[0]), kind)
                 )
     except TargetError as error:
         return [str(error)]
@@ -216,19 +228,22 @@ async def _existing(asked: Sequence[Question], apex: dns.name.Name, exchange: Ex
 
 async def _check_hints(
     names: Sequence[RecordKey], records: RecordValues, apex: dns.name.Name, exchange: Exchange
-) -> list[str]:
+) -> list[str | NameFinding]:
     """Reports HTTPS records whose address hints would keep pointing to a lost region, because the TSIG key may not change them."""
     hinted = [name for name in dict(names) if "hint=" in " ".join(records.get((name, HTTPS), ()))]
+    questions = {name: (absolute_name(name), dns.rdatatype.HTTPS) for name in hinted}
     try:
-        if not hinted or await _may_update(
-            apex, [(absolute_name(name), dns.rdatatype.HTTPS) for name in hinted], exchange
-        ):
+        if not hinted or await _may_update(apex, list(questions.values()), exchange):
             return []
+        refused = [name for name in hinted if not await _may_update(apex, [questions[name]], exchange)]
     except TargetError as error:
         return [str(error)]
-    listed = ", ".join(hinted[:NAMED_MAX])
-    sentence = (
-        f"the TSIG key may not change the HTTPS records of {listed}, so their address hints would keep "
-        "pointing to a lost region: allow the key to update HTTPS records as well"
-    )
-    return [sentence]
+    return [
+        NameFinding(
+            f"the TSIG key may not change the HTTPS records of {name}, so their address hints would keep "
+            "pointing to a lost region: allow the key to update HTTPS records as well",
+            stays=True,
+            defeats=ObstacleScope(kind=ObstacleKind.UNMOVED_RECORD, subject=name),
+        )
+        for name in refused
+    ]

@@ -435,10 +435,10 @@ class Route53Zone(ProviderZone):
             )
         return tuple(servers), tuple(said)
 
-    async def _locked(self, keys: Collection[RecordKey]) -> list[str]:
-        """Names with a record set protection: Route 53 refuses every change of them. () if we may not list protections."""
+    async def _locked(self, keys: Collection[RecordKey]) -> dict[RecordKey, str]:
+        """Names with a record set protection: Route 53 refuses every change of them. Empty if we may not list protections."""
         start: dict[str, Any] = {}
-        found: list[str] = []
+        found: dict[RecordKey, str] = {}
         for _ in range(PAGES_MAX):
             try:
                 page = await self._call(
@@ -453,7 +453,7 @@ class Route53Zone(ProviderZone):
                 return found
             for item in page.get("ResourceRecordSetProtections", ()):
                 if (key := (name_of(item["RecordName"]), item["RecordType"])) in keys:
-                    found.append(
+                    found[key] = (
                         f"{key[0]} {key[1]} has a record set protection, so Route 53 refuses every change to it: delete the protection"
                     )
             if not page.get("NextToken"):

@@ -4,12 +4,14 @@ It checks every needed permission, that each workload can be scaled, and that th
 the newest leader's number (epoch), plus an admission policy that rejects writes with a lower epoch.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from enum import StrEnum
 
-from failover.kube.connection.responses import FenceUnreadable
+from failover.kube.connection.responses import FenceUnreadable, MissingPermission
 from failover.kube.connection.transport import Transport
-from failover.kube.fence import FENCE_NAME
+from failover.kube.fence import FENCE_NAME, FENCE_NAMESPACE
 from failover.kube.permissions.access import (
     GrantedPermissions,
     describe_by_namespace,
@@ -22,9 +24,10 @@ from failover.kube.workloads.argo_rollouts import workload_ref_of
 from failover.kube.workloads.objects import object_path, path_of_autoscaler
 from failover.kube.workloads.scaled_objects import KIND
 from failover.model.autoscaler_names import limit_fields
-from failover.model.errors import Conflict, FencedOff, TargetError
+from failover.model.errors import Conflict, FencedOff, Rejected, TargetError
 from failover.model.ids import ClusterName
 from failover.model.inventory import PermissionProblem, WorkloadState
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 from failover.model.policy import WorkloadRef
 from failover.model.ports import Clock
 from failover.model.rbac import MissingPermissions, RbacPermission
@@ -36,6 +39,7 @@ MANAGER_WITHOUT_EPOCH = "failover-eproof"
 """A field manager that the admission policy refuses whatever the epoch is."""
 FENCE_READ_WITHIN_S = 5
 """An API server reads a raised epoch within some 50 ms. A busy one may take longer."""
+EVERY_WORKLOAD = (ObstacleScope(kind=ObstacleKind.SCALING_REFUSED),)
 
 
 class FenceProof(StrEnum):
@@ -68,10 +72,16 @@ async def check_permissions(
         ),
     )
     try:
-        problems += missing_permission_problems(
-            name, await access.lacking(required_permissions(workloads, fence=fence)), remedy
-        )
-        if not problems:
+        lacking = await access.lacking(required_permissions(workloads, fence=fence))
+        if missing := missing_permission_problems(name, lacking, remedy):
+            refusals: list[PermissionProblem] = []
+            with suppress(TargetError):  # the missing permissions may hide the workloads
+                states = await reader.workloads([ref for ref in workloads if ref.name])
+                refusals = await _dry_runs(transport, reader, name, states)
+            problems += _with_refused_workloads(
+                dict(zip(describe_by_namespace(lacking), missing, strict=True)), refusals
+            )
+        else:
             for right, loss in optional_permissions(workloads).items():
                 if not await access.allows(right):
                     sentence = f"does not allow failover to {describe_permission(right)}, so {loss}: {remedy}"
@@ -99,6 +109,23 @@ def missing_permission_problems(
         )
         for namespace, what in zip(describe_by_namespace(missing), describe_permissions(missing), strict=True)
     ]
+
+
+def _with_refused_workloads(
+    missing: Mapping[str, PermissionProblem], refusals: Sequence[PermissionProblem]
+) -> list[PermissionProblem]:
+    """Marks the missing permissions (by namespace) that defeat a move, as the dry runs show. That for Events, say, does not."""
+    by_namespace: dict[str, list[PermissionProblem]] = {}
+    for refusal in refusals:
+        for scope in refusal.defeats:
+            by_namespace.setdefault(scope.subject.split("/")[1], []).append(refusal)
+    problems: list[PermissionProblem] = []
+    for namespace, problem in missing.items():
+        explained = by_namespace.pop(namespace, ())
+        defeats = tuple(scope for refusal in explained for scope in refusal.defeats)
+        # No change is sent to a cluster whose fence cannot be raised.
+        problems.append(replace(problem, defeats=EVERY_WORKLOAD if namespace == FENCE_NAMESPACE else defeats))
+    return [*problems, *(refusal for unexplained in by_namespace.values() for refusal in unexplained)]
 
 
 async def _dry_runs(
@@ -138,7 +165,13 @@ async def _dry_runs(
             sentence = (
                 f"{'does not support the dry run' if untried else 'refuses'} to scale {state.ref}: {error}"
             )
-            problems.append(PermissionProblem(target=name, sentence=sentence, warning=untried))
+            # A webhook that is down, or a lost answer, says nothing about the next request.
+            is_certain = isinstance(error, MissingPermission | Rejected) and not untried
+            scope = ObstacleScope(kind=ObstacleKind.SCALING_REFUSED, subject=str(state.ref))
+            defeats = (scope,) if is_certain else ()
+            problems.append(
+                PermissionProblem(target=name, sentence=sentence, warning=untried, defeats=defeats)
+            )
     return problems
 
 
@@ -178,9 +211,8 @@ async def _fence_problems(
         "cluster, or set `fence: best-effort` in the policy"
     )
     if await reader.fence_epoch() is None:
-        return [
-            PermissionProblem(target=name, sentence=f"has no valid {FENCE_NAME} ConfigMap: {remedy}"),
-        ]
+        sentence = f"has no valid {FENCE_NAME} ConfigMap: {remedy}"
+        return [PermissionProblem(target=name, sentence=sentence, defeats=EVERY_WORKLOAD)]
     existing = next((state.ref for state in states if state.exists), None)
     proof = await prove_fence(transport, reader, clock, existing) if existing is not None else None
     causes = {

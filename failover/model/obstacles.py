@@ -1,0 +1,55 @@
+"""The list of obstacles: faults that make a move useless although its plan is complete.
+
+`validate --live`, the forecast, `status` and the planning of planned moves all read this list, through `planner/obstacles.py`.
+A fault that shows in the plan itself, such as a missing workload or a record that failover cannot write, is not on it.
+
+To add an obstacle, add its kind here. If only a check of a zone or cluster can find it, let that check set
+`PermissionProblem.defeats`. Then add a case to `tests/controller/test_obstacles.py`.
+"""
+
+from enum import StrEnum
+
+from failover.model.values import value_type
+
+IN_VAIN = "in-vain"
+"""The rule that refuses a planned move because of an obstacle."""
+
+
+class ObstacleKind(StrEnum):
+    """What defeats the move. The status stores these values."""
+
+    REVERTED_REPLICAS = "reverted-replicas"
+    """A delivery tool sets the replica count back, and the cluster holds no counts."""
+    SCALING_REFUSED = "scaling-refused"
+    """The cluster denies the change: a permission or the fence is missing, or an admission policy objects."""
+    OTHER_OWNER = "other-owner"
+    """Another tool, such as external-dns, writes the DNS name, and restores it."""
+    UPDATES_REFUSED = "updates-refused"
+    """The name server or the provider denies changes of the DNS name."""
+    DELEGATED = "delegated"
+    """Clients ask other name servers for the DNS name."""
+    FOREIGN_RECORD = "foreign-record"
+    """The DNS name points to no cluster of the policy."""
+    UNMOVED_RECORD = "unmoved-record"
+    """A record that no run changes, such as an HTTPS record, leads clients of the DNS name to a cluster."""
+
+    @property
+    def is_about_replicas(self) -> bool:
+        """Whether it lies in a cluster. The others lie in a zone."""
+        return self in (ObstacleKind.REVERTED_REPLICAS, ObstacleKind.SCALING_REFUSED)
+
+
+@value_type
+class ObstacleScope:
+    """What a problem of a zone or cluster certainly defeats.
+
+    `subject`: one DNS name (absolute), or one workload (`kind/namespace/name`); "" for all of them. `record_type`: "" for every
+    type of that DNS name. `clusters`: where an unmoved record leads, if that is known. `application`: set if only its
+    DNS names are concerned.
+    """
+
+    kind: ObstacleKind
+    subject: str = ""
+    record_type: str = ""
+    clusters: tuple[str, ...] = ()
+    application: str = ""
