@@ -3,7 +3,7 @@
 import os
 import sys
 import webbrowser
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -14,6 +14,7 @@ from failover.cli import exit_codes, render
 from failover.cli.client.client_file import (
     ClientContext,
     address_problem,
+    edited_client_file,
     find_context,
     has_static_token,
     parse_context,
@@ -30,7 +31,6 @@ from failover.model import api, api_answers
 from failover.model.text import one_line
 from failover.policy.certificates import read_certificates
 from failover.policy.endpoints import url_problem
-from failover.web.new_user import client_text
 
 Entry = dict[str, Any]
 """A context as the client file has it."""
@@ -43,6 +43,8 @@ def login(controllers: Sequence[str], ca_file: Path | None, issuer: str, id_toke
     if ca_file and not controllers:
         raise Stop(exit_codes.USAGE, "--ca-file needs --controller")
     context = parse_context(file, entry, needs_token=False)
+    if os.path.lexists(file):
+        read_client_file(file, whole=True)  # before a person is sent to the browser
     id_token = read_id_token(id_token_file) if id_token_file else ask_person(_provider(context, issuer))
     signed_in = exchange(context, id_token)
     remote = Remote(replace(context, token=signed_in["session"]))
@@ -99,19 +101,25 @@ def _provider(context: ClientContext, name: str) -> api_answers.LoginIssuer:
 
 def _save_session(file: Path, entry: Entry) -> str:
     """Returns the context's name. A static token is never replaced, because it may be the way in during an outage."""
-    data: dict[str, Any] = read_client_file(file) if os.path.lexists(file) else {"contexts": []}
+    contexts = read_client_file(file)["contexts"] if os.path.lexists(file) else []
     name = str(entry["name"] or entry["fleet"])
-    while any(str(other.get("name")) == name and has_static_token(other) for other in data["contexts"]):
+    while any(str(other.get("name")) == name and has_static_token(other) for other in contexts):
         name += LOGIN_SUFFIX
     saved = {key: value for key, value in entry.items() if key != "tokenFile"} | {"name": name}
-    others = [other for other in data["contexts"] if str(other.get("name")) != name]
-    _write(file, {**data, "currentContext": name, "contexts": [*others, saved]})
+
+    def change(data: dict[str, Any]) -> None:
+        names = [str(other.get("name")) for other in data["contexts"]]
+        at = names.index(name) if name in names else len(names)
+        data["contexts"][at : at + 1] = [saved]
+        data["currentContext"] = name
+
+    _edit(file, change)
     return name
 
 
-def _write(file: Path, data: dict[str, Any]) -> None:
+def _edit(file: Path, change: Callable[[dict[str, Any]], object]) -> None:
     try:
-        write_private(Path(os.path.realpath(file)), client_text(data))
+        write_private(file, edited_client_file(file, change))
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{file} cannot be written: {error.strerror}") from None
 
@@ -122,11 +130,10 @@ def logout() -> None:
     if has_static_token(chosen) or not chosen.get("token"):
         render.line(f"Context {chosen.get('name')} has no session.")
         return
-    data = read_client_file(file)
-    data["contexts"][data["contexts"].index(chosen)].pop("token")
-    _write(file, data)
+    contexts = read_client_file(file)["contexts"]
+    _edit(file, lambda data: data["contexts"][contexts.index(chosen)].pop("token"))
     render.line(f"The session is removed from {file}. A copy of it would work until it expires.")
-    if static := [str(entry.get("name")) for entry in data["contexts"] if has_static_token(entry)]:
+    if static := [str(entry.get("name")) for entry in contexts if has_static_token(entry)]:
         render.line(f"To use a static token, pass --context with one of: {', '.join(static)}")
 
 

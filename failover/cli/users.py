@@ -8,18 +8,19 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from failover.cli import exit_codes, render
 from failover.cli.client.client_file import address_problem
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.membership.files import write_atomically
 from failover.model.user import Role, User
 from failover.policy import load
 from failover.policy.certificates import read_certificates
 from failover.policy.fields import NAME_PATTERN, parse_duration, quote_value
 from failover.policy.lint.known_names import describe_unknown_name
 from failover.policy.user_document import parse_moment
+from failover.policy.yaml_edits import set_fields
+from failover.policy.yaml_writer import block_yaml
 from failover.web.new_user import client_file_text, user_document
 from failover.web.tokens import new_token, token_digest
 
@@ -40,11 +41,12 @@ def add_user(
     """Add a user, or give one a new token. Addresses and CA default to those in the caller's client file. Raises Stop,
     PolicyError.
     """
-    policy, own = load(place.policies, elsewhere=True).policy, place.remote
+    loaded, own = load(place.policies, elsewhere=True), place.remote
+    policy, texts = loaded.policy, dict(loaded.texts)
     controllers = controllers or (own.controllers if own else ())
     known = next((one for one in policy.users if one.name == name), None)
     file = place.policies / f"user-{name}.yaml"
-    if problem := _usage_problem(name, known, file, role=role, controllers=controllers, rotate=rotate):
+    if problem := _usage_problem(name, known, role=role, controllers=controllers, rotate=rotate):
         raise Stop(exit_codes.USAGE, problem)
     names = [str(one.name) for one in policy.applications]
     for wrong in sorted(set(applications) - set(names)):
@@ -58,27 +60,23 @@ def add_user(
         "issued": expires and datetime.now(UTC).isoformat(timespec="seconds"),
         "breakGlass": break_glass,
     }
-    if known is not None:
-        before = {
-            "role": known.role.value,
-            "applications": list(known.applications),
-            "expires": known.expires and known.expires.isoformat(),
-            "issued": known.issued and known.issued.isoformat(),
-            "breakGlass": known.break_glass,
-        }
-        spec = {key: value or before[key] for key, value in spec.items()}
     document = user_document(name, token, **spec)
     keeps_token = known is not None and not known.has_expired(datetime.now(UTC))
     if known is not None and keeps_token:
         document["spec"]["tokenSHA256"] = [known.token_sha256[-1], token_digest(token)]
-    _write(out, client_file_text(policy.fleet.name, controllers, token, ca=ca), 0o600, os.O_EXCL)
+    if known is not None:
+        role, file = role or known.role, Path(set_fields(texts, "User", name, document["spec"]))
+    _create(out, client_file_text(policy.fleet.name, controllers, token, ca=ca), 0o600)
     try:
-        _write(file, yaml.safe_dump(document, sort_keys=False), 0o644, os.O_TRUNC if rotate else os.O_EXCL)
-    except Stop:
+        if known is None:
+            _create(file, block_yaml(document), 0o644)
+        else:
+            write_atomically(file, texts[str(file)])
+    except Stop, OSError:
         out.unlink()
         raise
     render.line(
-        f"{file}: {name}, {spec['role']}{'; remove its first digest once the new token is in use' if keeps_token else ''}"
+        f"{file}: {name}, {role and role.value}{'; remove its first digest once the new token is in use' if keeps_token else ''}"
     )
     render.line(
         f"{out}: this client file contains the user's token. Give the file to the user, and keep no copy"
@@ -105,7 +103,6 @@ def _expiry(text: str) -> str:
 def _usage_problem(
     name: str,
     known: User | None,
-    file: Path,
     *,
     role: Role | None,
     controllers: Sequence[str],
@@ -118,13 +115,8 @@ def _usage_problem(
         )
     if known is not None and not rotate:
         return f"there is a user {name} already; --rotate gives it a second token"
-    if rotate and (
-        known is None or not file.is_file() or file.read_text(errors="replace").count("apiVersion") != 1
-    ):
-        return (
-            f"--rotate requires the user to be the only document in {file}. For a user defined elsewhere, create a "
-            "token with `failover vantage-token`, and add its digest to the user's `tokenSHA256`"
-        )
+    if rotate and known is None:
+        return f"there is no user {name}, so --rotate has no token to add to"
     if role is None and not rotate:
         return "--role is needed: viewer, responder or admin"
     if not controllers:
@@ -132,9 +124,9 @@ def _usage_problem(
     return next(filter(None, map(address_problem, controllers)), "")
 
 
-def _write(file: Path, text: str, mode: int, flag: int) -> None:
+def _create(file: Path, text: str, mode: int) -> None:
     try:
-        with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | flag, mode), "w") as out:
+        with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "w") as out:
             out.write(text)
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{file} cannot be written: {error.strerror}") from None

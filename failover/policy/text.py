@@ -31,13 +31,25 @@ class NotText(ValueError):
         super().__init__(sentence)
 
 
-def decode_text(data: bytes) -> str:
-    """The text of a file, without its byte order mark. Raises NotText."""
+def _encoding_of(data: bytes) -> tuple[bytes, str]:
+    """The byte order mark, if any, and the encoding."""
     mark, encoding = next(
         ((mark, name) for mark, name in BYTE_ORDER_MARKS if data.startswith(mark)), (b"", "")
     )
     if not mark:
         encoding = next((name for begins, name in ENCODING_PATTERNS if begins.match(data)), "utf-8")
+    return mark, encoding
+
+
+def encode_like(text: str, before: bytes) -> bytes:
+    """A file's new text, with the byte order mark and the encoding that the file had."""
+    mark, encoding = _encoding_of(before)
+    return mark + text.encode(encoding)
+
+
+def decode_text(data: bytes) -> str:
+    """The text of a file, without its byte order mark. Raises NotText."""
+    mark, encoding = _encoding_of(data)
     data = data[len(mark) :]
     try:
         return data.decode(encoding)

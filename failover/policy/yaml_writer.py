@@ -5,9 +5,7 @@ from typing import Any
 
 import yaml
 
-from failover.model.errors import PolicyError
 from failover.policy.scalars import kubernetes_value, plain_value
-from failover.policy.yaml_reader import read_text
 
 
 class PolicyDumper(yaml.SafeDumper):
@@ -32,13 +30,3 @@ def flow_yaml(value: Any) -> str:
 
 def block_yaml(document: Any) -> str:
     return str(yaml.dump(document, Dumper=PolicyDumper, sort_keys=False))
-
-
-def read_to_rewrite(text: str, file: str = "") -> Any:
-    """Reads a file's only document without validating it, so `no`, `010` and dates stay text. Raises PolicyError."""
-    documents, problems = read_text(file, text)
-    if len(documents) > 1:
-        problems.append(documents[1].problem((), "is a second document: move it to a file of its own"))
-    if problems:
-        raise PolicyError(problems)
-    return documents[0].data if documents else {}

@@ -13,7 +13,7 @@ from failover.cli import advice, render
 from failover.cli.membership.context_names import join_command
 from failover.cli.refusals import refusal_text
 from failover.policy.yaml_reader import read_text
-from failover.policy.yaml_writer import block_yaml, flow_yaml, read_to_rewrite
+from failover.policy.yaml_writer import block_yaml, flow_yaml
 from tests.cli.running import failover
 from tests.cli.statuses import healthy_fleet, lose
 from tests.cli.test_status_screen import screen
@@ -112,9 +112,3 @@ def test_written_text_is_read_back_as_the_same_text(text: str) -> None:
     for written in (flow_yaml({"name": text}), block_yaml({"name": text})):
         (document,), problems = read_text("file", written)
         assert (document.data, problems) == ({"name": text}, [])
-
-
-def test_a_document_that_join_rewrites_keeps_the_text_of_its_values() -> None:
-    typed = "{region: no, zone: 010, since: 2030-01-31, port: 80, tls: true}"
-    (document,), _ = read_text("file", typed)
-    assert read_to_rewrite(block_yaml(read_to_rewrite(typed))) == document.data

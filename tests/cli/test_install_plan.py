@@ -15,7 +15,7 @@ from failover.cli.install.options import InstallOptions
 from failover.cli.install.policy_edits import edited_texts, ranges_to_allow, refused_references
 from failover.cli.install.site import Data, Site, chart_defaults
 from failover.cli.install.survey import Layout
-from failover.cli.membership.field_edits import write_texts
+from failover.cli.membership.files import write_texts
 from failover.policy import load
 from tests.cli.running import ROOT
 

@@ -13,7 +13,12 @@ from failover.kube.capacity.growth import ASSUMED_GROWTH, Growth
 from failover.kube.joining.owner import ServiceEndpoint
 from tests.probes.servers import HOST, Authority, closed_port, site
 
-DOCUMENT: dict[str, Any] = {"kind": "Cluster", "spec": {"region": "east"}}
+DOCUMENT: dict[str, Any] = {
+    "apiVersion": "failover/v1alpha1",
+    "kind": "Cluster",
+    "metadata": {"name": "first"},
+    "spec": {"region": "east"},
+}
 GROWS = Growth(free=ASSUMED_GROWTH, why="It grows", guess=True)
 
 

@@ -12,7 +12,6 @@ from typing import Any
 import pytest
 import yaml
 
-from failover.cli.membership.field_edits import with_field
 from failover.lab.free_ports import free_ports
 from failover.model.errors import LocalFault
 from failover.rendering.releases import render_chart
@@ -26,22 +25,6 @@ THREE = [
     for name in ("my-cluster", "b", "c")
 ]
 LIMITED = {"loadBalancerSourceRanges": ["10.0.0.0/8"]}
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "spec:\n  a: 1  # mine\n  v:\n    - name: x  # old\n      # more\n  b: 2\n",
-        "spec:\r\n  a: 1  # mine\r\n  v:\r\n  - {name: x}\r\n  b: 2\r\n",
-        "spec:\n    b: 2\n    a: 1  # mine",
-        "spec: {a: 1, v: [{name: x}], b: 2}  # mine",
-        '{"spec": {"a": 1, "b": 2}}  # mine',
-    ],
-)
-def test_a_field_is_set_and_the_rest_stays(text: str) -> None:
-    edited = with_field(text, yaml.compose(text).value[0][1], "v", [{"name": "no"}, {"name": "y"}])
-    assert yaml.safe_load(edited) == {"spec": {"a": 1, "b": 2, "v": [{"name": "no"}, {"name": "y"}]}}
-    assert ("# mine" in edited, "# old" in edited, "\r" in edited) == (True, False, "\r" in text)
 
 
 @pytest.mark.usefixtures("renderers")

@@ -38,7 +38,7 @@ def update(change: str, name: str, **more: Any) -> PolicyUpdate:
 
 
 def edited(text: str, *updates: PolicyUpdate) -> str:
-    return edit_file(text, {SHOP: updates})[0]
+    return edit_file("shop.yaml", text, {SHOP: updates})[0]
 
 
 def settings(text: str) -> dict[str, Any]:
@@ -98,5 +98,5 @@ def test_an_application_with_manifests_gains_and_loses_the_list() -> None:
 
 def test_the_last_workload_is_not_removed() -> None:
     text = f"{HEAD}spec:\n  workloads: [{{namespace: shop, name: web}}]\n"
-    after, (application,) = edit_file(text, {SHOP: [update("remove", "web")]})
+    after, (application,) = edit_file("shop.yaml", text, {SHOP: [update("remove", "web")]})
     assert (after, application.kept) == (text, (ref("web"),))

@@ -1,8 +1,9 @@
 """Reads client files. Like a kubeconfig, one holds contexts: the addresses of a fleet's controllers, their CA, and a token."""
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -136,12 +137,69 @@ def _describe_yaml_error(file: Path, text: str, error: Exception) -> str:
     return f"{file}:{line}:{column}: the client file {sentence}"
 
 
-def read_client_file(file: Path) -> dict[str, Any]:
+def edited_client_file(file: Path, change: Callable[[dict[str, Any]], object]) -> str:
+    """The text of a client file, which need not exist, after `change` has altered its data. Raises LocalFault."""
+    from failover.policy.text import decode_text, with_plain_spaces
+    from failover.policy.yaml_edits import edited
+    from failover.web.new_user import client_text
+
+    def change_document(data: dict[str, Any]) -> None:
+        data["contexts"] = data.get("contexts") or []
+        change(data)
+
+    text = ""
+    if os.path.lexists(file):
+        read_client_file(file, whole=True)
+        text = decode_text(read_private_file(file, "client file"))
+        if any(isinstance(document, dict) for document in yaml.safe_load_all(with_plain_spaces(text))):
+            return edited(str(file), text, change_document, read=yaml.safe_load)
+    change_document(data := {})
+    return text + ("\n" if text[-1:] not in "\r\n" else "") + client_text(data)
+
+
+def _unread_part(text: str) -> tuple[int, str] | None:
+    """The line of a second document or of a repeated key, as after `cat` of two client files, and what is wrong there."""
+    roots = [root for root in yaml.compose_all(text, yaml.SafeLoader) if root.value]
+    if roots[1:]:
+        return roots[1].start_mark.line + 1, "has a second document, and only the first is read"
+    nodes, seen = roots, set[int]()
+    while nodes:
+        if id(node := nodes.pop()) in seen or isinstance(node, yaml.ScalarNode):
+            continue
+        seen.add(id(node))  # an alias leads to a node again
+        if isinstance(node, yaml.SequenceNode):
+            nodes += node.value
+            continue
+        keys = set()
+        for key, value in node.value:
+            if key.value in keys:
+                return key.start_mark.line + 1, "repeats a key, and only its last value is read"
+            keys.add(key.value)
+            nodes.append(value)
+    return None
+
+
+@cache
+def _warn_once(sentence: str) -> None:
+    print_message(f"warning: {sentence}")
+
+
+def read_client_file(file: Path, *, whole: bool = False) -> dict[str, Any]:
+    """Raises LocalFault. A part that is not read only gets a warning, which stops no failover, unless `whole` is set."""
     text = _private_text(file, "client file")
     try:
         data: Any = next(filter(None, list(yaml.safe_load_all(text))), {})
+        unread = _unread_part(text)
     except (yaml.YAMLError, RecursionError, ValueError, OverflowError) as error:
         raise LocalFault(_describe_yaml_error(file, text, error)) from None
+    if unread:
+        sentence = (
+            f"{file}:{unread[0]}: the client file {unread[1]}. Put all contexts into one `contexts` list, or "
+            "keep separate files and list them in $FAILOVER_CONFIG, separated by `:`"
+        )
+        if whole:
+            raise LocalFault(f"nothing was changed: {sentence}")
+        _warn_once(sentence)
     contexts = data.get("contexts") or [] if isinstance(data, dict) else None
     if (
         not isinstance(contexts, list)

@@ -1,24 +1,28 @@
 """Sets up access to an installation: the user's client file, the first admin, and files for external vantages."""
 
-import os
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from failover.cli import exit_codes, render
-from failover.cli.client.client_file import ClientContext, has_static_token, read_client_file, read_context
+from failover.cli.client.client_file import (
+    ClientContext,
+    edited_client_file,
+    has_static_token,
+    read_client_file,
+    read_context,
+)
 from failover.cli.directories import client_files
 from failover.cli.exit_codes import Stop
 from failover.cli.install.files import PROBE_SECRETS, probe_file_names
-from failover.cli.membership.files import write_atomically, write_private
+from failover.cli.membership.files import read_text_of, write_atomically, write_private
 from failover.model.policy import Policy
 from failover.policy.fields import NAME_PATTERN
+from failover.policy.yaml_writer import block_yaml
 from failover.shipped import SYSTEMD
 from failover.web.credentials import read_token
-from failover.web.new_user import client_text, user_document
+from failover.web.new_user import user_document
 from failover.web.tokens import find_user_by_token, new_token
 
 
@@ -43,9 +47,12 @@ class ClientFile:
     def write(self, controllers: Sequence[str], ca: str) -> ClientContext:
         """Save the addresses and CA in the fleet's context. A new context gets a new token, and becomes the current one."""
         known = self.context
-        if known is None or (known.controllers, known.ca) != (tuple(controllers), ca):
-            data: dict[str, Any] = read_client_file(self.path) if self.path.exists() else {"contexts": []}
-            name = known.name if known else self._fleet
+        if known is not None and (known.controllers, known.ca) == (tuple(controllers), ca):
+            return known
+        name = known.name if known else self._fleet
+
+        def change(data: dict[str, Any]) -> None:
+            nonlocal name
             entry = next((one for one in data["contexts"] if one.get("name") == name), None)
             if known is None or entry is None:
                 name = name if entry is None else f"{name}-installed"
@@ -53,9 +60,10 @@ class ClientFile:
                 data["currentContext"] = name
             entry.pop("caFile", None)
             entry |= {"controllers": list(controllers), "ca": ca}
-            write_private(Path(os.path.realpath(self.path)), client_text(data))
-            self.context = known = read_context([self.path], name)
-        return known
+
+        write_private(self.path, edited_client_file(self.path, change))
+        self.context = read_context([self.path], name)
+        return self.context
 
 
 def needs_admin(policy: Policy, client: ClientFile, name: str, *, has_store: bool) -> bool:
@@ -92,10 +100,10 @@ def needs_admin(policy: Policy, client: ClientFile, name: str, *, has_store: boo
 
 
 def write_admin(policies: Path, name: str, token: str) -> None:
-    write_atomically(
-        policies / f"user-{name}.yaml",
-        yaml.safe_dump(user_document(name, token, role="admin"), sort_keys=False),
-    )
+    file = policies / f"user-{name}.yaml"
+    # The policy has no user of this name, but a file of this name may hold other documents.
+    others = f"{before}\n---\n" if (before := read_text_of(file)) else ""
+    write_atomically(file, others + block_yaml(user_document(name, token, role="admin")))
 
 
 def probe_secret_notices(policy: Policy) -> Iterator[str]:

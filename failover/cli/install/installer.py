@@ -61,8 +61,7 @@ from failover.cli.install.survey import Layout, context_of, controller_clusters,
 from failover.cli.install.values import choose_values
 from failover.cli.install.waiting import until
 from failover.cli.membership.context_names import join_command
-from failover.cli.membership.field_edits import write_texts
-from failover.cli.membership.files import write_private
+from failover.cli.membership.files import write_private, write_texts
 from failover.cli.membership.install_command import absolute_paths
 from failover.cli.policy_source import fetch_policy
 from failover.cli.pushing import active_and_local_policy, preview_changes

@@ -15,13 +15,13 @@ from failover.cli.install.credentials import InstallKeys
 from failover.cli.install.options import InstallOptions
 from failover.cli.install.site import Data
 from failover.cli.install.survey import Layout
-from failover.cli.membership.field_edits import set_field
 from failover.model.policy import Policy
 from failover.model.probe_addresses import why_probe_forbidden
 from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, documents_by_name
 from failover.policy.fields import NAME_PATTERN
 from failover.policy.loader import load_texts
+from failover.policy.yaml_edits import set_fields
 from failover.web.tokens import token_digest
 
 
@@ -44,9 +44,9 @@ def edited_texts(
     if ranges := ranges_to_allow(result.policy, wanted.references):
         probes = document["spec"].get("probes") or {}
         allowed = [*(probes.get("allowCidrs") or ()), *ranges]
-        set_field(texts, "Fleet", fleet, "probes", probes | {"allowCidrs": allowed})
+        set_fields(texts, "Fleet", fleet, {"probes": probes | {"allowCidrs": allowed}})
     if (after := _updated_vantages(before, layout, credentials, wanted, outside, references)) != before:
-        set_field(texts, "Fleet", fleet, "vantages", after)
+        set_fields(texts, "Fleet", fleet, {"vantages": after})
     for site in (one for one in layout.sites if "heartbeat" in one.parts):
         digest, known = (
             token_digest(credentials.token(site, "heartbeat")),
@@ -59,7 +59,7 @@ def edited_texts(
                 "in the policy. `failover join` writes such a document",
             )
         if digest not in str(known["spec"].get("heartbeatSHA256")):
-            set_field(texts, "Cluster", site.name, "heartbeatSHA256", digest)
+            set_fields(texts, "Cluster", site.name, {"heartbeatSHA256": digest})
     load_texts(
         {Path(file).absolute(): text for file, text in texts.items()}, dict(result.manifests), root.absolute()
     )

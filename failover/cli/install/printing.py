@@ -1,6 +1,7 @@
 """`failover install --print`: writes each cluster's values and manifests for another tool to apply."""
 
 import json
+import re
 from pathlib import Path
 
 import yaml
@@ -15,6 +16,14 @@ from failover.rendering import releases
 def print_values(layout: Layout, folder: Path) -> int:
     """Write each cluster's values and manifests into `folder`. Returns the exit code. Raises Stop."""
     try:
+        for site in layout.sites:
+            file = folder / site.name / "values.yaml"
+            if file.exists() and not re.search(rb"(?m)^printed:", file.read_bytes()):
+                raise Stop(
+                    exit_codes.USAGE,
+                    f"{file} was not written by --print, and would be lost: choose another folder, and "
+                    "pass your own values with --values",
+                )
         for site in layout.sites:
             (folder / site.name).mkdir(parents=True, exist_ok=True)
             values = site.values | {"printed": json.dumps(site.values, sort_keys=True, default=str)}

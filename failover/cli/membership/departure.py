@@ -10,7 +10,7 @@ from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.record import forget_context, uninstall_command
-from failover.cli.membership.files import kubeconfig_folder, read_join_notes
+from failover.cli.membership.files import kubeconfig_folder, read_join_notes, read_text_of
 from failover.cli.membership.holds import release_holds
 from failover.cli.membership.witnesses import witnesses_set
 from failover.cli.run_plan import move
@@ -22,6 +22,7 @@ from failover.model.errors import PolicyError
 from failover.model.policy import ClusterAccess, ClusterEntry
 from failover.model.reasons import if_rebuilt
 from failover.policy import load
+from failover.policy.yaml_edits import is_document, policy_documents
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,6 +48,13 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
             exit_codes.USAGE,
             f"{file} does not exist: if another policy file defines this cluster, remove the cluster from that file",
         )
+    documents = policy_documents(read_text_of(file))
+    if not all(is_document(document, "Cluster", name) for document in documents):
+        raise Stop(
+            exit_codes.USAGE,
+            f"`unjoin` deletes {file}, which holds more than the Cluster {name}: move the other documents to "
+            "another file first",
+        )
     request = api.Leaving(cluster=name, gone=wanted.gone, cascade=wanted.cascade)
     answer = command(place, api.LEAVE, request, read_only=True)
     if answer["needed"]:
@@ -55,14 +63,12 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
     if wanted.cascade and answer["left"]:
         _delete_all(place, name, wanted)
         answer = command(place, api.LEAVE, request, read_only=True)
-    before = file.read_bytes()
     try:
         written = load(place.policies, elsewhere=place.is_pushed)
         with witnesses_set(written, set(written.policy.fleet.witnesses) - {name}):
+            fleet = load(place.policies, elsewhere=place.is_pushed, drafts={file: ""}).policy.fleet.name
             file.unlink()
-            fleet = load(place.policies, elsewhere=place.is_pushed).policy.fleet.name
     except PolicyError as error:
-        file.write_bytes(before)
         raise Stop(
             exit_codes.ERROR,
             f"the policies would be invalid without {name}:\n{error}\n"

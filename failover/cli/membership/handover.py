@@ -14,8 +14,7 @@ from failover.cli.install.lock import locked
 from failover.cli.install.site import Site, wait
 from failover.cli.install.survey import controller_clusters
 from failover.cli.membership.contexts import find_contexts
-from failover.cli.membership.field_edits import set_field
-from failover.cli.membership.files import kubeconfig_folder, read_join_notes, write_private
+from failover.cli.membership.files import kubeconfig_folder, read_cluster_spec, read_join_notes, write_private
 from failover.cli.membership.fleet_state import FleetState
 from failover.cli.membership.permissions import JoinOptions
 from failover.cli.policy_source import fetch_policy
@@ -25,7 +24,8 @@ from failover.model.errors import LocalFault, TargetError
 from failover.model.ids import ClusterName
 from failover.model.policy import Policy
 from failover.policy.bundle import documents_by_name
-from failover.policy.yaml_writer import read_to_rewrite
+from failover.policy.text import decode_text
+from failover.policy.yaml_edits import set_fields
 
 
 def push_cluster_fields(store: Place, wanted: JoinOptions) -> None:
@@ -36,7 +36,7 @@ def push_cluster_fields(store: Place, wanted: JoinOptions) -> None:
     )
     keys += ["holdReplicas"] * (wanted.hold_replicas is not None)
     fetch_policy.cache_clear()
-    held, spec = fetch_policy(store), read_to_rewrite(file.read_text(encoding="utf-8-sig"), str(file))["spec"]
+    held, spec = fetch_policy(store), read_cluster_spec(file, name)
     fields = {key: value for key, value in ({"holdReplicas": False} | spec).items() if key in keys}
     before = documents_by_name(held.bundle, "Cluster").get(name, {}).get("spec", {})
     if not (changed := {key: value for key, value in fields.items() if value != before.get(key)}):
@@ -46,8 +46,7 @@ def push_cluster_fields(store: Place, wanted: JoinOptions) -> None:
             exit_codes.PARTIAL, f"bring {file} into the controller's policy, then run the same command again"
         )
     texts = dict(held.bundle.files)
-    for key, value in changed.items():
-        set_field(texts, "Cluster", name, key, value)
+    set_fields(texts, "Cluster", name, changed)
     bundle = to_plain(replace(held.bundle, files=texts))
     answer = command(
         store, api.POLICY_PUSH, api.Pushing(bundle=bundle, base=held.revision, reason=f"{name} was rebuilt")
@@ -60,7 +59,7 @@ def send_kubeconfig(fleet: FleetState, policy: Policy, wanted: JoinOptions, uid:
     own = kubeconfig_folder(fleet.store) / f"{wanted.name}.yaml"
     theirs = Path(policy.fleet.cluster(ClusterName(wanted.name)).access.kubeconfig)
     if fleet.store.remote is None and read_join_notes(theirs):
-        write_private(theirs, own.read_text(encoding="utf-8"))
+        write_private(theirs, decode_text(own.read_bytes()))
         return []
     known = {**fleet.accepted, wanted.name: uid}
     uids = {name: known.get(name, "") for name in controller_clusters(policy)}

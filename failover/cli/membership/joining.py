@@ -23,7 +23,9 @@ from failover.cli.membership.files import (
     ASSUMED,
     document_text,
     kubeconfig_folder,
+    read_cluster_spec,
     read_join_notes,
+    read_text_of,
     restore,
     write_atomically,
 )
@@ -61,7 +63,6 @@ from failover.model.policy import ClusterEntry, Policy
 from failover.model.text import counted, join_abbreviated
 from failover.policy import LoadResult, load
 from failover.policy.path_lists import split_path_list
-from failover.policy.yaml_writer import read_to_rewrite
 from failover.rendering import load_rendered
 from failover.status.document import Status
 
@@ -257,7 +258,7 @@ async def _inspect(
     found = await cluster.look()
     _check_identity(member, found, known)
     way_in = await resolve_endpoint(cluster, wanted.endpoints.get(member.context, wanted.endpoint))
-    if wanted.responder and way_in is None and "endpoint" not in _read_spec(file):
+    if wanted.responder and way_in is None and "endpoint" not in read_cluster_spec(file, member.name):
         raise LocalFault(
             "--responder requires the address at which clients reach the cluster; add --endpoint"
         )
@@ -336,7 +337,7 @@ def _document(
     kubeconfig: Path,
 ) -> dict[str, Any]:
     """The new Cluster document. Fields that a person wrote stay, unless an option overrides them."""
-    said = _read_spec(file)
+    said = read_cluster_spec(file, name)
     region = wanted.region or said.get("region") or as_name(found.region)
     if not region:
         why = (
@@ -374,7 +375,7 @@ def set_endpoint(
         spec["probe"] = {"kind": "http", "port": responder.port, "address": address}
     if ranges := private_ranges(way_in, responder):
         allowed = dict.fromkeys([*((spec.get("probes") or {}).get("allowCidrs") or ()), *ranges])
-        spec["probes"] = {"allowCidrs": list(allowed)}
+        spec["probes"] = {**(spec.get("probes") or {}), "allowCidrs": list(allowed)}
 
 
 def _probe_of(way_in: ServiceEndpoint, said: dict[str, Any]) -> dict[str, Any]:
@@ -408,12 +409,6 @@ def _with_own_datacenter(member: JoiningCluster, found: NodeLocation) -> NodeLoc
     return found
 
 
-def _read_spec(file: Path) -> dict[str, Any]:
-    """The `spec` of a cluster's document; empty without one."""
-    document = read_to_rewrite(file.read_text(encoding="utf-8-sig"), str(file)) if file.exists() else {}
-    return dict(document.get("spec") or {})
-
-
 def as_name(text: str) -> str:
     return re.sub(r"[^a-z0-9.-]+", "-", text.lower()).strip("-.")[:63]
 
@@ -423,8 +418,8 @@ def _write_and_reload(
 ) -> LoadResult:
     """Write the document if it changed, and reload the policies. If they are invalid, restore the file and raise Stop."""
     before = file.read_bytes() if file.exists() else None
-    old = (before or b"").decode("utf-8")
-    text = document_text(old, document, growth)
+    old = read_text_of(file)
+    text = document_text(old, document, growth, str(file))
     if member.drafts is not None:
         member.drafts[file] = text
     elif text != old:

@@ -24,6 +24,7 @@ from failover.kube.connection.config import token_claims
 from failover.kube.connection.kubeconfig import read_config
 from failover.kube.connection.responses import MissingPermission
 from failover.kube.joining.owner import (
+    EXTENSIONS,
     NodeLocation,
     administrator_manifest,
     annotated_rbac_objects,
@@ -48,6 +49,8 @@ from failover.model.policy import ClusterAccess, Policy
 from failover.model.rbac import admin_warnings
 from failover.model.text import short_duration
 from failover.policy import LoadResult
+from failover.policy.text import decode_text
+from failover.policy.yaml_edits import edited
 from failover.store.reader import has_store
 
 LIFETIME_TOLERANCE_S = 5
@@ -277,9 +280,7 @@ async def _replace_kubeconfig(member: JoiningCluster, uid: str) -> None:
     """Point the kubeconfig at the rebuilt cluster. A token keeps its lifetime, and a credential plugin stays."""
     user = _controllers_user(member)
     if "exec" in user and member.wanted.token_for_s is None:
-        document = yaml.safe_load(kubeconfig_of(member.cluster.config, "", uid, member.context))
-        document["users"][0]["user"] = user
-        write_private(member.kubeconfig, yaml.safe_dump(document, sort_keys=False))
+        _write_kubeconfig(member, uid, user)
     else:
         await _write_token(member, uid, member.wanted.token_for_s or lifetime_s(str(user.get("token", ""))))
 
@@ -319,12 +320,42 @@ async def _write_token(member: JoiningCluster, uid: str, lasting_s: int | None) 
             f"{short_duration(got_s)}: it expires on {_date(token_claims(token)['exp'])}. For a token that does "
             f"not expire, delete {member.kubeconfig} and join again without --token-for."
         )
-    write_private(member.kubeconfig, kubeconfig_of(cluster.config, token, uid, member.context))
-    if cluster.config.proxy:
+    _write_kubeconfig(member, uid, {"token": token})
+    if cluster.config.proxy and b"proxy-url" in member.kubeconfig.read_bytes():
         member.news.append(
             f"{member.kubeconfig} contains your proxy setting. Remove its "
             "`proxy-url` if the controllers cannot use that proxy."
         )
+
+
+def _write_kubeconfig(member: JoiningCluster, uid: str, user: dict[str, Any]) -> None:
+    """Writes the controller's kubeconfig with these credentials. What a person has added to it stays."""
+    file, before = member.kubeconfig, read_join_notes(member.kubeconfig)
+    wanted = yaml.safe_load(kubeconfig_of(member.cluster.config, "", uid, member.context))
+    wanted["users"][0]["user"] = user
+    if not before:
+        write_private(file, yaml.safe_dump(wanted, sort_keys=False))
+        return
+
+    def change(document: dict[str, Any]) -> None:
+        if EXTENSIONS not in document:
+            return
+        # A person may have adapted the way to the same server, for example by removing `proxy-url`.
+        if before.get("uid") == uid and _servers(document) == _servers(wanted):
+            wanted["clusters"] = document["clusters"]
+        for key in ("clusters", "users", "contexts", EXTENSIONS):
+            document[key] = [*wanted[key][:1], *(document.get(key) or ())[1:]]
+        document["current-context"] = wanted["current-context"]
+
+    write_private(file, edited(str(file), decode_text(file.read_bytes()), change, read=yaml.safe_load))
+
+
+def _servers(kubeconfig: dict[str, Any]) -> list[tuple[Any, ...]]:
+    """The name, address and CA of a kubeconfig's first cluster, if it has one."""
+    return [
+        (entry.get("name"), *map((entry.get("cluster") or {}).get, ("server", "certificate-authority-data")))
+        for entry in (kubeconfig.get("clusters") or ())[:1]
+    ]
 
 
 def _date(seconds: float) -> str:

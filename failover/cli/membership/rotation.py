@@ -29,6 +29,7 @@ from failover.model.ids import ClusterName
 from failover.model.policy import Policy
 from failover.model.text import join_abbreviated
 from failover.policy import load
+from failover.policy.text import decode_text
 from failover.store.errors import NoStore
 
 ROTATION_TIMEOUT_S = 180.0
@@ -162,7 +163,7 @@ def _rotate(holder: ClusterToken, controllers: Sequence[Site], remote: Place | N
         holder.file.is_file()
         and token_claims(own := _token_in(holder.file.read_bytes())).get("sub") == SUBJECT
     ):
-        write_private(holder.file, holder.file.read_text(encoding="utf-8").replace(own, token))
+        write_private(holder.file, decode_text(holder.file.read_bytes()).replace(own, token))
     for one in controllers:
         files.deliver(one, {holder.file.name: holder.held.replace(old.encode(), token.encode())})
     until(partial(_old_token_accepted, site, old), ROTATION_TIMEOUT_S)

@@ -3,15 +3,16 @@
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
-from failover.cli.membership.field_edits import set_field, write_texts
+from failover.cli.membership.files import write_texts
 from failover.policy import LoadResult
+from failover.policy.yaml_edits import set_fields
 
 
 def texts_with_witnesses(before: LoadResult, names: Iterable[str]) -> dict[str, str]:
     """The new text of the Fleet's file, by its path; empty if the list is already so."""
     fleet, texts, wanted = before.policy.fleet, dict(before.texts), sorted(set(names))
     if wanted != list(fleet.witnesses):
-        set_field(texts, "Fleet", fleet.name, "witnesses", wanted)
+        set_fields(texts, "Fleet", fleet.name, {"witnesses": wanted})
     return {file: text for file, text in texts.items() if text != before.texts[file]}
 
 

@@ -38,7 +38,7 @@ def suggestions(answer: Mapping[str, Any], files: Mapping[str, str]) -> dict[str
     edits: dict[ApplicationName, tuple[str, EditedApplication]] = {}
     patch = []
     for file, text in sorted(files.items()):
-        after, edited = edit_file(text, updates)
+        after, edited = edit_file(file, text, updates)
         edits |= {one.name: (file, one) for one in edited}
         patch += _diff(text, after, file)
     return {

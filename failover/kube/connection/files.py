@@ -8,7 +8,6 @@ import base64
 import binascii
 import errno
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -17,7 +16,7 @@ import yaml
 
 from failover.file_presence import is_present
 from failover.model.errors import LocalFault
-from failover.policy.text import NotText, decode_text
+from failover.policy.text import NotText, decode_text, encode_like
 
 BYTES_MAX = 32 * 1024 * 1024
 SECTIONS = {"clusters": "cluster", "users": "user", "contexts": "context"}
@@ -139,23 +138,26 @@ def read_inline_or_file(entry: ConfigEntry, key: str) -> bytes:
         raise LocalFault(f"{entry}: {key} cannot be read: {file}: {error.strerror}") from None
 
 
-def update_auth_provider(user: ConfigEntry, values: Mapping[str, str]) -> None:
-    """Set fields of a user's `auth-provider` in the file itself, as kubectl does. Raises OSError.
+def with_auth_provider(user: ConfigEntry, values: Mapping[str, str]) -> bytes:
+    """The content of a user's file with these fields of its `auth-provider`. Raises OSError, CannotEdit."""
+    from failover.policy.yaml_edits import edited
 
-    Comments and layout stay if the old values can be replaced in the text.
-    """
-    text = decode_text(read_bytes(user.file))
-    wanted = _document(text)
-    found = next(one for one in wanted["users"] if one.get("name", "") == user.name)
-    config = found["user"]["auth-provider"]["config"]
-    for key, value in values.items():
-        text = text.replace(config[key], value) if config.get(key) else text
-        config[key] = value
-    written = yaml.safe_dump(wanted, sort_keys=False)
-    with suppress(yaml.YAMLError):
-        written = text if _document(text) == wanted else written
+    before = read_bytes(user.file)
+    first = _document(text := decode_text(before))
+
+    def change(document: dict[str, Any]) -> None:
+        if document == first:
+            entry = next(one for one in document["users"] if one.get("name", "") == user.name)
+            entry["user"]["auth-provider"]["config"].update(values)
+
+    return encode_like(edited(str(user.file), text, change, read=_document), before)
+
+
+def update_auth_provider(user: ConfigEntry, values: Mapping[str, str]) -> None:
+    """Set fields of a user's `auth-provider` in the file itself, which the caller has locked. Raises OSError, CannotEdit."""
+    content = with_auth_provider(user, values)
     with user.file.open("r+b") as file:
-        file.write(written.encode())
+        file.write(content)
         file.truncate()
     _latest.pop(user.file, None)
 

@@ -15,7 +15,13 @@ from typing import Any
 
 from failover.kube.connection.certificates import parse_ca_bundle
 from failover.kube.connection.config import token_claims
-from failover.kube.connection.files import ConfigEntry, load, read_inline_or_file, update_auth_provider
+from failover.kube.connection.files import (
+    ConfigEntry,
+    load,
+    read_inline_or_file,
+    update_auth_provider,
+    with_auth_provider,
+)
 from failover.kube.connection.plugins import Credential, mask_secrets, plain_line
 from failover.model.errors import LocalFault
 from failover.secret_files import bearer_token
@@ -80,6 +86,8 @@ def _renew(user: ConfigEntry, settings: ConfigEntry) -> None:
         "idp-issuer-url": issuer,
         f"{ISSUER_CA_FIELD}-data": base64.b64encode(_issuer_ca_bundle(settings).encode()).decode(),
     }
+    # A file that cannot be edited must be refused before the refresh token is spent.
+    with_auth_provider(user, dict.fromkeys(("id-token", "refresh-token"), "new"))
     error, answer = _refresh(config)
     tokens = {key: str(answer.get(key.replace("-", "_")) or "") for key in ("id-token", "refresh-token")}
     if any(tokens.values()):  # a new refresh-token is saved even alone: the old one is spent
