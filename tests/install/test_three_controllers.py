@@ -301,3 +301,8 @@ def test_the_store_outlasts_an_uninstall_and_new_addresses(fleet: Installation) 
         assert [claim["metadata"]["name"] for claim in claims] == ["failover-backups"]
         assert len(fleet.get(name, "serviceaccount/failover configmap/failover-fence")["items"]) == 2
     assert sum(fleet.replicas()) >= 9
+    fleet.type("failover uninstall --everything --yes")
+    for region in fleet.regions.values():
+        kinds = "namespaces,clusterroles,clusterrolebindings,roles,rolebindings,validatingadmissionpolicies"
+        assert "failover" not in region.kubectl(f"get {kinds} --all-namespaces -o name")
+    assert sum(fleet.replicas()) >= 9

@@ -199,12 +199,20 @@ def uninstall(
     with_data: Annotated[
         bool, typer.Option("--with-data", help="Also delete the store's volumes, and the Secrets.")
     ] = False,
+    everything: Annotated[
+        bool,
+        typer.Option(
+            "--everything",
+            help="Like --with-data, and also delete failover's tokens, roles, admission policies, backups and "
+            "namespace. Without a CONTEXT: in every cluster of the fleet.",
+        ),
+    ] = False,
     yes: Yes = False,
     kubeconfig: KubeconfigOption = "",
     state: State = None,
     policies: Policies = None,
 ) -> None:
-    """Remove failover's Helm releases from the clusters. Applications keep running."""
+    """Remove failover's Helm releases from the clusters, and list what stays. Applications keep running."""
     from failover.cli.install.uninstaller import uninstall as remove
 
     raise Stop(
@@ -213,6 +221,7 @@ def uninstall(
             context or (),
             own_kubeconfig(kubeconfig),
             with_data=with_data,
+            everything=everything,
             yes=yes,
         )
     )

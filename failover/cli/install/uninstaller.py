@@ -1,26 +1,30 @@
-"""Implements `failover uninstall`, which removes failover's Helm release from each cluster.
+"""Implements `failover uninstall`, which removes failover's Helm release from each cluster, and lists what stays.
 
-With `--with-data`, it also deletes the store's volumes and the Secrets. Applications keep running. failover's namespace, its
-service account, and the fence that rejects a former leader's changes all stay.
+`--with-data` also deletes the store's volumes and the Secrets. `--everything` also deletes failover's `Footprint`: its tokens,
+roles, admission policies, backups and namespace. Applications and their DNS records are never touched.
 """
 
-from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import ExitStack, closing, suppress
 
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.install import leftovers
 from failover.cli.install.lock import locked
 from failover.cli.install.pods import delete_check_pods
 from failover.cli.install.record import Record, forget_context, read_record, uninstall_command, write_record
-from failover.cli.install.site import CORE, WORKLOADS, Site
+from failover.cli.install.site import CORE, WORKLOADS, Site, wait
+from failover.cli.install.survey import context_of, controller_clusters
 from failover.cli.install.waiting import until
 from failover.cli.membership.holds import release_holds
 from failover.cli.run_plan import confirm
 from failover.kube.fence import FENCE_PATH, HOLDS_KEY, text_in
 from failover.kube.holds import held_in
+from failover.kube.joining.footprint import delete_footprint, joined_fleet, read_footprint
 from failover.model.errors import PolicyError, TargetError
-from failover.model.policy import ClusterEntry, Fleet
+from failover.model.ids import ClusterName
+from failover.model.policy import ClusterEntry, Policy
 from failover.model.text import join_abbreviated
 from failover.policy import load
 from failover.rendering import releases
@@ -28,107 +32,246 @@ from failover.rendering import releases
 DELETION_TIMEOUT_S = 120.0
 
 
-def uninstall(place: Place, contexts: Sequence[str], kubeconfig: str, *, with_data: bool, yes: bool) -> int:
+def uninstall(
+    place: Place, contexts: Sequence[str], kubeconfig: str, *, with_data: bool, everything: bool, yes: bool
+) -> int:
     """Remove failover from these contexts, after a confirmation. Returns the exit code. Raises Stop."""
-    record, written, released = None, None, True
-    with suppress(PolicyError):
-        written = load(place.policies, elsewhere=True).policy.fleet
-        record = read_record(place.state, written.name)
-    if not (contexts := contexts or (record.contexts if record else ())):
-        raise Stop(
-            exit_codes.USAGE,
-            "name the contexts to uninstall from: this machine has no record of where these policies were installed",
-        )
     with ExitStack() as stack:
-        sites, silent = list[Site](), list[str]()
-        for context in dict.fromkeys(contexts):
+        uninstaller = Uninstaller(place, kubeconfig, with_data=with_data or everything, everything=everything)
+        uninstaller.open_sites(contexts, stack)
+        return uninstaller.run(yes=yes)
+
+
+class Uninstaller:
+    """One run of the command. It needs neither a policy nor a record if the user names the contexts."""
+
+    def __init__(self, place: Place, kubeconfig: str, *, with_data: bool, everything: bool) -> None:
+        self._place, self._kubeconfig = place, kubeconfig
+        self._with_data, self._everything = with_data, everything
+        self._policy: Policy | None = None
+        self._record: Record | None = None
+        with suppress(PolicyError):
+            self._policy = load(place.policies, elsewhere=True).policy
+            self._record = read_record(place.state, self._policy.fleet.name)
+        clusters = self._policy.fleet.clusters if self._policy else ()
+        self._members = {entry.name: context_of(place, entry.name) for entry in clusters}
+        """The context of each cluster in the policy."""
+        self._contexts: list[str] = []
+        self._fleets: dict[Site, str] = {}
+        """The clusters that answer and are not skipped, each with its fleet, or ""."""
+        self._is_complete = True
+
+    def open_sites(self, named: Sequence[str], stack: ExitStack) -> None:
+        known = list(self._record.contexts if self._record else ())
+        if self._everything:
+            known += self._members.values()
+        self._contexts = list(dict.fromkeys(named or known))
+        if not self._contexts:
+            raise Stop(
+                exit_codes.USAGE,
+                "name the contexts to uninstall from: this machine has no record of where these policies were installed",
+            )
+        for context in self._contexts:
             try:
-                stack.callback((site := Site.open(kubeconfig, context)).close)
+                stack.callback((site := Site.open(self._kubeconfig, context)).close)
                 site.read_release()
                 site.name = site.installed.get("cluster", context)
-                if site.release is None and (site.printed or any(map(site.workload, WORKLOADS))):
-                    silent.append(
+                fleet = site.fleet() or wait(joined_fleet(site.cluster))
+                if not named and self._policy and fleet not in ("", self._policy.fleet.name):
+                    self._note_gap(
+                        f"{site.name} was skipped: context {context} leads to a cluster of fleet {fleet}."
+                    )
+                elif site.release is None and (site.printed or any(map(site.workload, WORKLOADS))):
+                    self._note_gap(
                         f"{site.name} was skipped: another tool installed failover there. Remove failover with that "
                         f"tool; then `{uninstall_command(context)}` deletes the Secrets and volumes."
                     )
-                elif site.release or (with_data and (site.fleet() or site.volumes())):
-                    sites.append(site)
+                else:
+                    self._fleets[site] = fleet
             except TargetError as error:
-                silent.append(f"cannot access context {context}, so nothing was removed there: {error}")
-        for sentence in silent:
-            render.paragraph(sentence)
-        if sites:
-            fleet = _confirm(place, sites, record, written, with_data=with_data, yes=yes)
-            with locked(sites):
-                _remove(sites, with_data=with_data)
-            if not _controllers_left(sites, record):
-                released = _release(sites, _others_with_holds(sites, written, fleet))
-            record = read_record(place.state, fleet)
-            if with_data and not silent and record and set(record.contexts) <= set(contexts):
-                write_record(place.state, fleet, None)
-            for site in sites if with_data else ():
-                forget_context(place.state, fleet, site.context)
-        elif not silent:
-            render.line(f"there is no Helm release of failover in {', '.join(contexts)}")
-    return exit_codes.PARTIAL if silent or not released else exit_codes.DONE
+                self._note_gap(f"cannot access context {context}, so nothing was removed there: {error}")
 
+    def run(self, *, yes: bool) -> int:
+        installed = [
+            site
+            for site in self._fleets
+            if site.release or (self._with_data and (site.fleet() or site.volumes()))
+        ]
+        removable = {}
+        if self._everything:
+            removable = {site: wait(read_footprint(site.cluster)).removable for site in self._fleets}
+        if sites := [site for site in self._fleets if site in installed or removable.get(site)]:
+            fleet = self._fleet_of(sites)
+            if self._everything:
+                self._refuse_to_lock_controllers_out(sites)
+            left, others = self._controllers_left(), self._others_with_holds(sites, fleet)
+            self._show_plan(sites, fleet, others)
+            for site, objects in removable.items():
+                leftovers.show(f"To be deleted in {site.name}:", leftovers.object_lines(objects))
+            confirm(self._place, fleet, yes=yes, what="uninstall")
+            if installed:
+                with locked(installed):
+                    _remove(installed, with_data=self._with_data)
+            if self._everything or not left:
+                self._is_complete &= _release(sites, others)
+            if self._everything:
+                self._delete_footprints(sites)
+            if self._with_data:
+                self._forget(sites, fleet)
+        elif self._fleets:
+            what = "nothing to remove" if self._everything else "no Helm release of failover"
+            render.line(f"there is {what} in {', '.join(site.name for site in self._fleets)}")
+        self._show_leftovers()
+        return exit_codes.DONE if self._is_complete else exit_codes.PARTIAL
 
-def _confirm(
-    place: Place,
-    sites: Sequence[Site],
-    record: Record | None,
-    written: Fleet | None,
-    *,
-    with_data: bool,
-    yes: bool,
-) -> str:
-    """Show what will be removed, and ask for confirmation. Returns the fleet's name."""
-    fleets = sorted({one.fleet() for one in sites} - {""}) or ["unknown"]
-    if len(fleets) > 1:
-        raise Stop(
-            exit_codes.USAGE,
-            f"these clusters belong to different fleets ({' and '.join(fleets)}): name the clusters of only one fleet",
-        )
-    names = [one.name for one in sites]
-    render.paragraph(
-        f"This removes the failover installation of fleet {fleets[0]} from {', '.join(names)}. Applications keep running."
-    )
-    if left := _controllers_left(sites, record):
-        render.paragraph(f"Controllers stay in {', '.join(sorted(left))}.")
-    else:
-        render.paragraph("Nothing fails over afterwards.")
-        holding = [one.name for one in sites if _holds_counts(one)]
-        holding += [one.name for one in _others_with_holds(sites, written, fleets[0])]
-        if holding:
-            render.paragraph(
-                f"Any replica counts that are held in {join_abbreviated(holding)} are released. Your delivery tool "
-                "then restores Git's counts, which can stop replicas that serve clients."
+    def _note_gap(self, sentence: str) -> None:
+        self._is_complete = False
+        render.paragraph(sentence)
+
+    def _fleet_of(self, sites: Sequence[Site]) -> str:
+        fleets = sorted({self._fleets[site] for site in sites} - {""})
+        if len(fleets) > 1:
+            raise Stop(
+                exit_codes.USAGE,
+                f"these clusters belong to different fleets ({' and '.join(fleets)}): name the clusters of only one fleet",
             )
-    render.paragraph(
-        "The store's volumes and the Secrets are deleted. The volume claim failover-backups stays, until you delete it."
-        if with_data
-        else "The store's volumes and the Secrets stay, for the next `failover install`; --with-data deletes them."
-    )
-    confirm(place, fleets[0], yes=yes, what="uninstall")
-    return fleets[0]
+        if fleets:
+            return fleets[0]
+        return self._policy.fleet.name if self._policy else "unknown"
 
+    def _members_among(self, sites: Iterable[Site]) -> list[str]:
+        contexts = {site.context for site in sites}
+        return [name for name, context in self._members.items() if context in contexts]
 
-def _controllers_left(sites: Sequence[Site], record: Record | None) -> set[str]:
-    if record is not None:  # the values of a cluster that was away may be old
-        return set(record.controllers) - {one.context for one in sites}
-    named = {one["name"] for site in sites for one in site.installed.get("controllers", ())}
-    return named - {one.name for one in sites}
+    def _refuse_to_lock_controllers_out(self, sites: Sequence[Site]) -> None:
+        """Controllers that stay could no longer fail over to or from a cluster that has lost their account."""
+        members = self._members_among(sites)
+        if not members or self._policy is None:
+            return
+        known = {self._members[ClusterName(name)] for name in controller_clusters(self._policy)}
+        known.update(self._record.controllers if self._record else ())
+        known.difference_update(site.context for site in self._fleets)
+        if staying := list(filter(self._may_run_controller, sorted(known))):
+            raise Stop(
+                exit_codes.REFUSED,
+                f"the controllers in {', '.join(staying)} would lose their access to {', '.join(members)}. Nothing was "
+                f"changed. Name their contexts too, or first take the cluster out of the fleet: `failover unjoin {members[0]}`",
+            )
+
+    def _may_run_controller(self, context: str) -> bool:
+        try:
+            with closing(Site.open(self._kubeconfig, context)) as site:
+                return bool(site.workload("controller"))
+        except TargetError:
+            # The loss of a cluster that the user wants to clear too must not keep the others' tokens alive.
+            return context not in self._contexts
+
+    def _show_plan(self, sites: Sequence[Site], fleet: str, others: Sequence[ClusterEntry]) -> None:
+        render.paragraph(
+            f"This removes the failover installation of fleet {fleet} from {', '.join(site.name for site in sites)}. "
+            "Applications keep running, and their DNS records stay as they are."
+        )
+        left = self._controllers_left()
+        render.paragraph(
+            f"Controllers stay in {', '.join(sorted(left))}."
+            if left
+            else "Nothing fails over or back afterwards."
+        )
+        if self._everything or not left:
+            holding = [site.name for site in sites if _holds_counts(site)]
+            holding += [entry.name for entry in others]
+            if holding:
+                render.paragraph(
+                    f"Any replica counts that are held in {join_abbreviated(holding)} are released. Your delivery tool "
+                    "then restores Git's counts, which can stop replicas that serve clients."
+                )
+        if self._everything:
+            render.paragraph("The store's volumes, the backups in the clusters and all tokens are deleted.")
+        elif self._with_data:
+            render.paragraph(
+                "The store's volumes and the Secrets are deleted. The volume claim failover-backups stays."
+            )
+        else:
+            render.paragraph(
+                "The store's volumes and the Secrets stay, for the next `failover install`; --with-data deletes them."
+            )
+
+    def _controllers_left(self) -> set[str]:
+        if self._record is not None:  # the values of a cluster that was away may be old
+            return set(self._record.controllers) - {site.context for site in self._fleets}
+        named = {entry["name"] for site in self._fleets for entry in site.installed.get("controllers", ())}
+        return named - {site.name for site in self._fleets}
+
+    def _others_with_holds(self, sites: Sequence[Site], fleet: str) -> list[ClusterEntry]:
+        """The clusters that may hold counts which no controller would end, although nothing is uninstalled there."""
+        if self._controllers_left() or self._policy is None or self._policy.fleet.name != fleet:
+            return []
+        if self._everything and not any(site.installed for site in sites):
+            return []  # no controller goes now, and one that this machine does not know may still need them
+        names = {site.name for site in sites}
+        if self._everything:  # a cluster that answers is among `sites`, or has no holds
+            names.update(self._members_among(self._fleets))
+        return [
+            entry for entry in self._policy.fleet.clusters if entry.hold_replicas and entry.name not in names
+        ]
+
+    def _delete_footprints(self, sites: Sequence[Site]) -> None:
+        deleting = []
+        for site in sites:
+            try:
+                wait(delete_footprint(site.cluster))
+                deleting.append(site)
+            except TargetError as error:
+                self._note_gap(f"not everything could be deleted in {site.name}: {error}")
+
+        def remaining() -> Iterator[str]:
+            for site in deleting:
+                for line in leftovers.object_lines(wait(read_footprint(site.cluster)).removable):
+                    yield f"{site.name}: {line} is still being deleted"
+
+        with suppress(Stop):  # the list of leftovers names them
+            until(remaining, DELETION_TIMEOUT_S)
+
+    def _forget(self, sites: Sequence[Site], fleet: str) -> None:
+        record = read_record(self._place.state, fleet)
+        if record and set(record.contexts) <= {site.context for site in self._fleets}:
+            write_record(self._place.state, fleet, None)
+        for site in sites:
+            forget_context(self._place.state, fleet, site.context)
+
+    def _show_leftovers(self) -> None:
+        has_removable = False
+        for site in self._fleets:
+            try:
+                footprint = wait(read_footprint(site.cluster))
+            except TargetError as error:
+                self._note_gap(f"cannot list what is left in {site.name}: {error}")
+                continue
+            leftovers.show(f"Left in {site.name}:", leftovers.in_cluster(footprint))
+            has_removable |= bool(footprint.removable)
+            if self._everything and (footprint.removable or footprint.unread):
+                self._is_complete = False
+        if self._policy is None or set(self._fleets.values()) - {"", self._policy.fleet.name}:
+            render.paragraph(
+                f"DNS zones and local files were not looked at: {self._place.policies} has no valid policy of this fleet."
+            )
+        else:
+            if others := [name for name, context in self._members.items() if context not in self._contexts]:
+                render.paragraph(
+                    f"Not looked at: {', '.join(others)}. What `failover join` has made there stays."
+                )
+            leftovers.show("Left in DNS:", leftovers.in_dns(self._policy))
+            leftovers.show("Left on this machine:", leftovers.on_this_machine(self._place, self._policy))
+        if self._everything and not self._is_complete:
+            render.paragraph("Not everything is removed. The same command continues.")
+        elif has_removable and not self._controllers_left():
+            render.paragraph(
+                "`failover uninstall --everything` deletes what is failover's in all clusters of the fleet."
+            )
 
 
 def _holds_counts(site: Site) -> bool:
     return bool(held_in(text_in(site.get(FENCE_PATH), HOLDS_KEY)))
-
-
-def _others_with_holds(sites: Sequence[Site], written: Fleet | None, fleet: str) -> list[ClusterEntry]:
-    """The clusters that may hold counts, although nothing is uninstalled there."""
-    names = {one.name for one in sites}
-    clusters = written.clusters if written and written.name == fleet else ()
-    return [one for one in clusters if one.hold_replicas and one.name not in names]
 
 
 def _release(sites: Sequence[Site], others: Sequence[ClusterEntry]) -> bool:
@@ -165,6 +308,4 @@ def _remove(sites: Sequence[Site], *, with_data: bool) -> None:
     for site in emptied:
         for secret in site.secrets():
             site.delete(f"{CORE}/secrets/{secret['metadata']['name']}")
-    render.line(
-        f"failover is removed from {', '.join(one.name for one in sites)}. Your client file stays, for the next installation."
-    )
+    render.line(f"failover is removed from {', '.join(one.name for one in sites)}.")
