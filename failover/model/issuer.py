@@ -5,23 +5,18 @@ current policy to it for each request.
 """
 
 import json
-import re
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
 from typing import Any
-from urllib.parse import urlsplit
 
 from failover.model.errors import BadToken
+from failover.model.shared_issuers import Claim, shared_issuer_at
 from failover.model.text import join_abbreviated, one_line
 from failover.model.user import Role, User
 from failover.model.values import value_type
 
 NAMING_CLAIMS = ("email", "preferred_username")
 NAME_MAX = 200
-Claim = tuple[str, str]
-"""A claim's name and one of its values."""
-
-_GITHUB_HOST = re.compile(r"token\.actions\.(githubusercontent\.com|[^.]+\.ghe\.com)\.?")
 
 
 @value_type
@@ -73,9 +68,10 @@ class SignedInIdentity:
         return f"{self.issuer}/{self.name}"
 
 
-def is_github(url: str) -> bool:
-    """Whether this issuer is GitHub Actions, which signs a token with any audience for anybody's workflow."""
-    return bool(_GITHUB_HOST.fullmatch(urlsplit(url).hostname or ""))
+def admits_strangers(url: str, claims: Iterable[Claim]) -> bool:
+    """Whether anybody could get a token with these claims from the issuer at `url`. Such a grant gives no role."""
+    shared = shared_issuer_at(url)
+    return shared is not None and not shared.naming_claims(claims)
 
 
 def claim_text(value: Any) -> str:
@@ -130,7 +126,17 @@ def _describe_claim(claims: Mapping[str, Any], name: str) -> str:
 
 
 def _matching_grants(issuer: Issuer, identity: SignedInIdentity) -> list[Grant]:
-    return [grant for grant in issuer.grants if grant.claims and set(grant.claims) <= set(identity.claims)]
+    """Raises BadToken if the only ones are those that strangers would match too, as 0.5.0 allowed."""
+    matching = [
+        grant for grant in issuer.grants if grant.claims and set(grant.claims) <= set(identity.claims)
+    ]
+    usable = [grant for grant in matching if not admits_strangers(issuer.url, grant.claims)]
+    if matching and not usable:
+        raise BadToken(
+            f"the grant of Issuer {issuer.name} that matches {identity.name} gives no role, because it names no "
+            "project, organization or person. `failover validate` names the claim that it needs"
+        )
+    return usable
 
 
 def users_of(identity: SignedInIdentity, issuers: Iterable[Issuer], now: datetime) -> tuple[User, ...]:

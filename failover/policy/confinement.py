@@ -78,7 +78,9 @@ def load_bundle(bundle: Bundle, confinement: Confinement | None = None) -> LoadR
         )
         for name, application in result.unmet.items()
     }
-    return replace(result, warnings=tuple(_relative(one, root) for one in result.warnings), unmet=unmet)
+    open_grants = {key: _relative(problem, root) for key, problem in result.open_grants.items()}
+    warnings = tuple(_relative(one, root) for one in result.warnings)
+    return replace(result, warnings=warnings, unmet=unmet, open_grants=open_grants)
 
 
 def _relative(problem: Problem, root: Path) -> Problem:

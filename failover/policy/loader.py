@@ -32,6 +32,7 @@ from failover.policy.fleet_index import FleetIndex
 from failover.policy.joined_clusters import with_joined_clusters
 from failover.policy.lint.check_all import NO_FLEET, check_all
 from failover.policy.lint.databases import check_database_workloads
+from failover.policy.lint.issuers import OpenGrants, open_grants
 from failover.policy.lint.notifiers import check_notifier_files
 from failover.policy.lint.paths import check_credential_files
 from failover.policy.manifests import LoadedManifests, read_all
@@ -83,6 +84,8 @@ class LoadResult:
     reach: Reach = field(default_factory=lambda: Reach((), {}, ()), compare=False, repr=False)
     unmet: UnmetByApplication = field(default_factory=dict)
     """The applications that work, but that are refused if they are added or changed. `warnings` says why."""
+    open_grants: OpenGrants = field(default_factory=dict)
+    """The grants that strangers would match. They give no role, and are refused if they are added or changed."""
 
     def refusing(self, refused: UnmetByApplication) -> LoadResult:
         """Turns the warnings about these applications of `unmet` into `manifest_problems`. Their manifests stay in effect."""
@@ -180,6 +183,7 @@ def load_texts(
             policy=_compile_and_check(parsed, found.workloads, excess, root),
             warnings=(*warnings, *_as_warnings(unmet)),
             unmet=unmet,
+            open_grants=open_grants(parsed),
             files=tuple(sorted(texts)),
             manifests=found.manifests,
             manifest_problems=found.problems,
@@ -281,6 +285,7 @@ def _load(
     unmet = unmet_requirements(documents_of(parsed, ApplicationDocument), manifests.manifests)
     return LoadResult(
         unmet=unmet,
+        open_grants=open_grants(parsed),
         teams=teams,
         reach=reach,
         policy=_compile_and_check(parsed, manifests.workloads, excess, directory),

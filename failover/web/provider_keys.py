@@ -5,25 +5,15 @@ import time
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
-import aiohttp
 import msgspec
 
-from failover.model.errors import LocalFault, Unavailable
+from failover.controller.identity_providers import Keys, fetch_keys
+from failover.model.errors import Unavailable
 from failover.model.issuer import Issuer
-from failover.model.text import one_line
-from failover.notifiers.sender import OwnThreadResolver
-from failover.policy.certificates import read_certificates
 from failover.policy.issuer_document import (
-    DISCOVERY_PATH,
-    KEYS_BYTES_MAX,
-    endpoint_in,
-    is_on_loopback,
-    keys_in,
     read_keys_file,
 )
-from failover.tls_trust import client_context
 
 FILE_NAME = "issuer-keys"
 REFRESH_S = 600.0
@@ -31,10 +21,6 @@ RETRY_S, RETRY_WITHOUT_KEYS_S = 60.0, 2.0
 """The least time between two fetches. Strangers can cause one, with a token that names an unknown key."""
 TRUSTED_S = 86400.0
 """Keys that could not be fetched again for this long may have been withdrawn."""
-FETCH_TIMEOUT_S = 5.0
-"""Shorter than the time for which the listener keeps a connection without a valid token."""
-
-Keys = list[dict[str, Any]]
 
 
 class FetchedKeys(msgspec.Struct):
@@ -90,39 +76,11 @@ class ProviderKeys:
 
     async def _fetch(self, issuer: Issuer) -> None:
         try:
-            async with asyncio.timeout(FETCH_TIMEOUT_S):
-                keys = await _download_keys(issuer)
-        except TimeoutError:
-            self.problems[issuer.url] = f"{issuer.url} has not answered within {FETCH_TIMEOUT_S:g} s"
-        except (aiohttp.ClientError, OSError, LocalFault, ValueError, RecursionError) as error:
-            self.problems[issuer.url] = f"{issuer.url}: {one_line(error, 300)}"
+            keys = await fetch_keys(issuer)
+        except Unavailable as error:
+            self.problems[issuer.url] = str(error)
         else:
             self.problems.pop(issuer.url, None)
             self._fetched[issuer.url] = FetchedKeys(time.time(), keys)
             with suppress(OSError):  # without the file, a restart fetches them again
                 await asyncio.to_thread(self._file.write_bytes, msgspec.json.encode(self._fetched))
-
-
-async def _download_keys(issuer: Issuer) -> Keys:
-    certificates = await asyncio.to_thread(read_certificates, issuer.ca_file)
-    tls = await asyncio.to_thread(client_context, cadata=certificates or None)
-    connector = aiohttp.TCPConnector(resolver=OwnThreadResolver(), ssl=tls)
-    async with aiohttp.ClientSession(
-        connector=connector, trust_env=not is_on_loopback(issuer.url)
-    ) as session:
-        discovery = await _get_json(session, issuer.url.rstrip("/") + DISCOVERY_PATH)
-        return keys_in(await _get_json(session, endpoint_in(discovery, "jwks_uri", issuer.url)))
-
-
-async def _get_json(session: aiohttp.ClientSession, url: str) -> Any:
-    async with session.get(url, allow_redirects=False) as response:
-        if response.status != 200:
-            raise ValueError(f"HTTP {response.status} for {url}")
-        body = b""
-        async for part in response.content.iter_any():
-            if len(body := body + part) > KEYS_BYTES_MAX:
-                raise ValueError(f"the answer of {url} is larger than {KEYS_BYTES_MAX >> 20} MiB")
-    try:
-        return msgspec.json.decode(body)
-    except ValueError, msgspec.DecodeError:
-        raise ValueError(f"the answer of {url} is not JSON") from None

@@ -14,7 +14,8 @@ from failover.controller.watches.cause import Cause
 from failover.model import api_answers
 from failover.model.api import SESSION_PREFIX
 from failover.model.errors import BadToken, LocalFault, Unavailable, UsageError
-from failover.model.issuer import Issuer, SignedInIdentity, identity_of, is_github, users_of
+from failover.model.issuer import Issuer, SignedInIdentity, identity_of, users_of
+from failover.model.shared_issuers import GITHUB, shared_issuer_at
 from failover.model.text import one_line
 from failover.model.user import EMERGENCY_MARK, User
 from failover.policy.certificates import read_certificates
@@ -81,7 +82,7 @@ class SignOn:
         """The Issuers at which a person can sign in. Blocks on their CA files."""
         rows: list[api_answers.LoginIssuer] = []
         for issuer in self._context.policy.issuers:
-            if not (issuer.keys_file or is_github(issuer.url)):
+            if not (issuer.keys_file or shared_issuer_at(issuer.url) is GITHUB):
                 certificates = ""
                 with suppress(LocalFault):  # the sign-in names this fault
                     certificates = read_certificates(issuer.ca_file)

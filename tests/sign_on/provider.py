@@ -26,6 +26,7 @@ class Provider(ThreadingHTTPServer):
         self.person: Data = {}
         self.polls: list[str] = []
         self.asked: list[str] = []
+        self.unknown_clients: set[str] = set()
         self.discovery: Data = {
             "issuer": self.url,
             "jwks_uri": f"{self.url}/keys",
@@ -62,7 +63,7 @@ class Provider(ThreadingHTTPServer):
         spec = {"url": self.url, "audience": AUDIENCE, "grants": list(grants), **spec}
         return {"apiVersion": "failover/v1alpha1", "kind": "Issuer", "metadata": {"name": name}, "spec": spec}
 
-    def answer(self, target: str, authorization: str) -> tuple[int, Data]:
+    def answer(self, target: str, authorization: str, form: str = "") -> tuple[int, Data]:
         parts = urlsplit(target)
         self.asked.append(parts.path)
         match "down" if self.is_down else parts.path:
@@ -70,6 +71,8 @@ class Provider(ThreadingHTTPServer):
                 return 200, self.discovery
             case "/keys":
                 return 200, self.keys
+            case "/device" if self.unknown_clients.intersection(parse_qs(form).get("client_id", ())):
+                return 401, {"error": "invalid_client"}
             case "/device":
                 link = f"{self.url}/confirm"
                 return 200, {
@@ -91,8 +94,8 @@ class _Handler(BaseHTTPRequestHandler):
     server: Provider
 
     def do_GET(self) -> None:
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        status, answer = self.server.answer(self.path, self.headers.get("Authorization", ""))
+        form = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        status, answer = self.server.answer(self.path, self.headers.get("Authorization", ""), form)
         self.send_response(status)
         self.end_headers()
         self.wfile.write(json.dumps(answer).encode())

@@ -1,23 +1,30 @@
 """What `validate` says about an Issuer, who may define one, and the key that `install` keeps."""
 
+from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from failover.cli.actions.validate import validate
+from failover.cli.directories import Place
 from failover.cli.install.credentials import _session_key
+from failover.cli.render import Format
 from failover.controller.decisions.policy_commands import PolicyCommands
 from failover.model import api
-from failover.model.errors import PolicyError, UsageError
+from failover.model.errors import BadToken, PolicyError, UsageError
+from failover.model.issuer import identity_of, users_of
 from failover.policy import LoadResult, load
 from failover.policy.bundle import bundle_of, rolled_back
 from failover.policy.confinement import Confinement, load_bundle
+from failover.policy.lint.issuers import refuse_added_open_grants
 from failover.web.new_user import user_document
 from tests.sign_on.provider import Data, grant
 from tests.teams.repositories import FLEET, application, write
 
 GITHUB = "https://token.actions.githubusercontent.com"
+GITLAB = "https://gitlab.com"
 ON_CALL = grant("responder", groups="/on-call")
 STATIC = user_document("emergency", "a-token", role="responder", breakGlass=True)
 
@@ -86,6 +93,48 @@ def test_validate_warns_of_what_would_lock_people_out_or_let_strangers_in(tmp_pa
         ((issuer(ON_CALL, keysFile="fleet.yaml"), STATIC), "not a JSON Web Key Set"),
     ):
         assert [sentence for sentence in warnings_of(tmp_path, *documents) if reason in sentence], reason
+
+
+@pytest.mark.parametrize(
+    ("url", "strangers", "own"),
+    [
+        (GITLAB, {"ref": "main", "ref_protected": True, "environment": "production"}, {"project_id": 4711}),
+        ("https://GitLab.com:443/", {"project_path": "*"}, {"namespace_id": 7}),
+        (GITHUB, {"sub": "repo:*"}, {"repository_id": 4711}),
+        (GITHUB, {"repository_owner": ""}, {"repository_id": 4711}),
+        ("https://agent.buildkite.com", {"pipeline_slug": "deploy"}, {"organization_id": "0184"}),
+        (
+            "https://app.terraform.io",
+            {"terraform_workspace_name": "prod"},
+            {"terraform_workspace_id": "ws-1"},
+        ),
+        ("https://accounts.google.com", {"email_verified": True}, {"hd": "example.test"}),
+    ],
+)
+def test_a_grant_at_a_shared_issuer_must_name_its_owner(
+    tmp_path: Path, url: str, strangers: Data, own: Data
+) -> None:
+    """The claims are given as verified, so no provider is contacted."""
+    now, token = datetime.now(UTC), {"sub": "somebody", **strangers}
+    stored = loaded(tmp_path, issuer(grant("admin", **strangers), url=url), STATIC)
+    assert "gives no role" in "".join(warning.sentence for warning in stored.warnings)
+    refuse_added_open_grants(stored.open_grants, stored.policy.issuers)
+    with pytest.raises(PolicyError, match=r"more\.yaml:.*grants.*needs `"):
+        validate(Place(state=tmp_path / "state", policies=tmp_path), live=False, output=Format.TABLE)
+    with pytest.raises(BadToken, match="gives no role"):
+        identity_of(stored.policy.issuers[0], token, now)
+
+    named = loaded(tmp_path, issuer(grant("admin", **strangers | own), url=url), STATIC)
+    assert named.open_grants == {}
+    identity = identity_of(named.policy.issuers[0], token | own, now)
+    assert users_of(identity, named.policy.issuers, now)[0].role == "admin"
+    with pytest.raises(BadToken, match="gives no role"):  # a session from before the upgrade
+        users_of(identity, stored.policy.issuers, now)
+
+
+@pytest.mark.parametrize("url", ["https://gitlab.example.test", "https://oidc.vercel.com/acme"])
+def test_an_issuer_of_ones_own_needs_no_project(tmp_path: Path, url: str) -> None:
+    assert warnings_of(tmp_path, issuer(grant("admin", environment="production"), url=url), STATIC) == []
 
 
 def test_a_rollback_restores_no_grant(tmp_path: Path) -> None:

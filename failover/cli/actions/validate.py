@@ -14,8 +14,10 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import load_local_policy, policy_of, refusing_changes
 from failover.cli.views.validate import write_validation
+from failover.model.errors import FailoverError
 
 if TYPE_CHECKING:
+    from failover.model.issuer import Issuer
     from failover.model.policy import Policy
     from failover.policy import LoadResult
     from failover.status.document import Status
@@ -32,6 +34,7 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
     from failover.policy import find_ignored_files
     from failover.policy.lint.adaptive import adaptive_notes
     from failover.policy.lint.guards import manual_failover_cases
+    from failover.policy.lint.issuers import refuse_added_open_grants
     from failover.policy.lint.unprobed import unprobed_notes
 
     policies = place.policies
@@ -39,6 +42,8 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
         place, look_for_files=not place.is_pushed, all_problems=True, kinds=GeneratedModels()
     )
     result = refusing_changes(place, result)
+    if result.open_grants:
+        refuse_added_open_grants(result.open_grants, _accepted_issuers(place))
     beside = [*result.left_out, *find_ignored_files(policies, result.files, result.manifest_folders)]
     by_controller = live and _is_controllers_policy(place, result)
     rows = _live_problems(place, result, by_controller=by_controller) if live else []
@@ -72,6 +77,17 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
     return exit_codes.ERROR if failed else exit_codes.DONE
 
 
+def _accepted_issuers(place: Place) -> tuple[Issuer, ...]:
+    """The Issuers of the controller's pushed policy. Without one, every Issuer counts as new."""
+    try:
+        return policy_of(place).policy.issuers if place.is_pushed else ()
+    except (Stop, FailoverError) as error:
+        render.print_message(
+            f"every Issuer counts as new, because the controller's policy cannot be read: {error}"
+        )
+        return ()
+
+
 def _is_controllers_policy(place: Place, result: LoadResult) -> bool:
     """Whether the live checks can use the controller's policy and credentials, because the folder holds the same."""
     from failover.cli.named_folder import differs_from_controller
@@ -94,6 +110,7 @@ def _live_problems(place: Place, result: LoadResult, *, by_controller: bool) -> 
     from failover.cli.store_moves import etcd_members
     from failover.cli.zone_requests import local_document
     from failover.controller.clock import SystemClock
+    from failover.controller.diagnostics.issuer_checks import check_issuers
     from failover.controller.diagnostics.live_check import check_etcd_members, check_live
     from failover.controller.diagnostics.metrics_checks import check_metrics
 
@@ -108,6 +125,8 @@ def _live_problems(place: Place, result: LoadResult, *, by_controller: bool) -> 
         check_live(result.policy, seen, result.manifests.values(), partial(local_document, place))
     )
     found += asyncio.run(check_metrics(result.policy, SystemClock()))
+    if result.policy.issuers:
+        found += asyncio.run(check_issuers(result.policy.issuers, _accepted_issuers(place)))
     found += reported_problems(seen.get("controllers", ()) if seen else ())
     return (
         found + check_etcd_members(result.policy, members)

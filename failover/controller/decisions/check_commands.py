@@ -3,6 +3,7 @@
 from collections.abc import Awaitable, Callable
 
 from failover.controller.decisions.verbs import Verbs, verb
+from failover.controller.diagnostics.issuer_checks import check_issuers
 from failover.controller.diagnostics.live_check import check_etcd_members, check_live, check_notifiers
 from failover.controller.diagnostics.metrics_checks import check_metrics
 from failover.controller.diagnostics.probe_round import probe_round
@@ -74,6 +75,7 @@ class CheckCommands:
             context.policy, self._status(), context.releases.manifests.values(), context.document
         )
         found += await check_metrics(context.policy, context.ports.clock)
+        found += await check_issuers(context.policy.issuers, context.policy.issuers)
         if (sender := context.ports.sender) is not None:
             found += await check_notifiers(context.policy, sender)
         if (shared := context.ports.shared_store) is not None:

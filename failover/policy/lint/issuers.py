@@ -1,12 +1,14 @@
 """Checks Issuer documents: that no grant admits strangers, and that somebody can act while the provider is down."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from failover.model.errors import LocalFault
-from failover.model.issuer import is_github
+from failover.model.errors import LocalFault, PolicyError
+from failover.model.issuer import Grant, Issuer
 from failover.model.reasons import Problem
+from failover.model.shared_issuers import GITHUB, SharedIssuer, shared_issuer_at
 from failover.policy.compile import Parsed, documents_of, path_of
 from failover.policy.documents import ApplicationDocument, IssuerDocument, UserDocument
 from failover.policy.fields import WILDCARD
@@ -15,6 +17,7 @@ from failover.policy.issuer_document import (
     SESSION_MAX_S,
     SESSION_MIN_S,
     GrantDocument,
+    compile_issuer,
     provider_url_problem,
     read_keys_file,
 )
@@ -24,7 +27,8 @@ from failover.policy.marked import MarkedDocument
 
 RESERVED_NAMES = ("schedule", "drill")
 """The journal's actors `schedule/…` and `drill/…` are automation."""
-GITHUB_IDS, GITHUB_NAMES = {"repository_id", "repository_owner_id"}, {"repository", "repository_owner"}
+OpenGrants = Mapping[tuple[str, Grant], Problem]
+"""By the Issuer's `url` and the grant."""
 
 
 def check_issuers(parsed: Sequence[Parsed], broken: Sequence[MarkedDocument]) -> Iterator[Problem]:
@@ -83,16 +87,47 @@ def _check_claims(item: Parsed, number: int, grant: GrantDocument) -> Iterator[P
             "would get the role"
         )
         yield item.marked.problem(place, sentence)
-    elif is_github(item.document.spec.url) and GITHUB_IDS.isdisjoint(grant.claims):
-        if GITHUB_NAMES.isdisjoint(grant.claims) and not str(grant.claims.get("sub")).startswith("repo:"):
-            sentence = (
-                "needs `repository_id` or `repository_owner_id`: otherwise anybody's workflow on "
-                "GitHub gets the role"
-            )
-            yield item.marked.problem(place, sentence)
-        else:
-            sentence = "add `repository_id` or `repository_owner_id`: a stranger can take a name that has become free"
+    elif (shared := shared_issuer_at(item.document.spec.url)) is not None:
+        naming = shared.naming_claims(grant.claims.items())
+        if not naming:
+            # 0.5.0 refused only this case. A policy with any other has to load, so `open_grants` refuses new ones.
+            is_error = shared is GITHUB and not shared.owner_claims(grant.claims.items())
+            problem = _open_grant_problem(item, number, shared)
+            yield problem if is_error else _as_warning(problem)
+        elif naming.isdisjoint(shared.ids):
+            sentence = f"add {shared.advice}: a stranger can take a name that has become free"
             yield item.marked.problem(place, sentence, warning=True)
+
+
+def _open_grant_problem(item: Parsed, number: int, shared: SharedIssuer) -> Problem:
+    sentence = (
+        f"needs {shared.advice}, with an exact value: otherwise anybody's workflow or account at {shared.title} "
+        "could get the role"
+    )
+    return item.marked.problem(("spec", "grants", number, "claims"), sentence)
+
+
+def _as_warning(problem: Problem) -> Problem:
+    return replace(problem, warning=True, sentence=f"{problem.sentence}. Until then, the grant gives no role")
+
+
+def open_grants(parsed: Sequence[Parsed]) -> OpenGrants:
+    """The grants that name nobody at an issuer which strangers share, each with its error."""
+    errors = {}
+    for item in documents_of(parsed, IssuerDocument):
+        issuer = compile_issuer(item.document.metadata.name, item.document.spec, str)
+        shared = shared_issuer_at(issuer.url)
+        for number, grant in enumerate(issuer.grants):
+            if shared is not None and not shared.naming_claims(grant.claims):
+                errors[issuer.url, grant] = _open_grant_problem(item, number, shared)
+    return errors
+
+
+def refuse_added_open_grants(grants: OpenGrants, accepted: Iterable[Issuer]) -> None:
+    """Raises PolicyError for those that the `accepted` Issuers do not have just so."""
+    known = {(issuer.url, grant) for issuer in accepted for grant in issuer.grants}
+    if problems := [problem for key, problem in grants.items() if key not in known]:
+        raise PolicyError(problems)
 
 
 def _check_own_provider(item: Parsed, parsed: Sequence[Parsed]) -> Iterator[Problem]:
