@@ -78,6 +78,7 @@ from failover.model.text import join_abbreviated
 from failover.policy import LoadResult, load
 from failover.policy.bundle import bundle_of
 from failover.policy.confinement import load_bundle
+from failover.policy.lint.issuers import refuse_added_open_grants
 from failover.rendering import load_rendered
 
 RETRY_HINT = "Components that were running before are still running. Run the same command again to continue."
@@ -147,6 +148,8 @@ class Installer:
         )
         if result.manifest_problems and not has_store:
             raise PolicyError(one for found in result.manifest_problems.values() for one in found)
+        if not has_store and self._restored is None:
+            refuse_added_open_grants(result.open_grants, ())
         bundle_of(result, place.policies, b"")  # refuses a policy that holds a secret
         self._client = access.ClientFile(self._fleet)
         self._client_before = self._client.context

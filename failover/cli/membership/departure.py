@@ -15,8 +15,6 @@ from failover.cli.membership.holds import release_holds
 from failover.cli.membership.witnesses import witnesses_set
 from failover.cli.run_plan import move
 from failover.kube.holds import release_command
-from failover.kube.joining.responder import RESPONDER
-from failover.kube.permissions.rbac import ACCOUNT
 from failover.model import api
 from failover.model.errors import PolicyError
 from failover.model.policy import ClusterAccess, ClusterEntry
@@ -97,15 +95,12 @@ def unjoin(place: Place, name: str, wanted: UnjoinOptions) -> None:
             indent="  ",
         )
     if not wanted.gone:
-        managed = f"serviceaccount/{ACCOUNT} deployment/{RESPONDER[1]} service/{RESPONDER[1]}"
         render.paragraph(
-            "The cluster keeps failover's service account, and the responder if `join "
-            "--responder` started one. A cluster administrator can remove both:",
+            "The cluster keeps failover's service account, roles and admission policies, and the responder if `join "
+            "--responder` started one. A cluster administrator can remove them:",
             indent="  ",
         )
-        render.command(
-            f"kubectl --context {shlex.quote(context)} --namespace failover delete --ignore-not-found {managed}"
-        )
+        render.command(shlex.join(("failover", "uninstall", context, "--everything")))
     for sentence in answer["left"]:
         render.paragraph(sentence, indent="  ")
 
