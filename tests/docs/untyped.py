@@ -101,6 +101,7 @@ RUN_ELSEWHERE = {
     ),
     "It needs an installation. tests/install or tests/e2e types it.": (
         "failover uninstall --with-data",
+        "failover uninstall --everything",
         "failover install --restore backup",
     ),
     "It copies an image between two registries on the internet.": (
