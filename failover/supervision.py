@@ -49,15 +49,34 @@ def start_thread[T](call: Callable[[], T]) -> Future[T]:
     return future
 
 
+async def unless_stray_cancellation(work: Awaitable[object]) -> None:
+    """Awaits `work`. Raises RuntimeError if it ends as cancelled although nobody has cancelled this task.
+
+    That happens when it awaits a future that somebody else cancels. The task would then end without a trace.
+    """
+    try:
+        await work
+    except asyncio.CancelledError as error:
+        if (task := asyncio.current_task()) is None or task.cancelling():
+            raise
+        raise RuntimeError("a background task waited for something that was cancelled") from error
+
+
 async def _supervise(work: Callable[[], Awaitable[object]], report: Report, restart: bool) -> None:
-    pause_s = RESTART_FIRST_S
+    loop, pause_s = asyncio.get_running_loop(), RESTART_FIRST_S
     while True:
+        began = loop.time()
         try:
-            await work()
+            await (unless_stray_cancellation(work()) if restart else work())
             return
         except Exception as error:
-            report(error)
+            try:
+                report(error)
+            except Exception as report_error:  # a broken report must not end the restarts
+                log_task_error(report_error)
         if not restart:
             return
+        if loop.time() - began > RESTART_MAX_S:  # it had recovered, so this is a new fault
+            pause_s = RESTART_FIRST_S
         await asyncio.sleep(pause_s)
         pause_s = min(2 * pause_s, RESTART_MAX_S)

@@ -7,12 +7,10 @@ process, on the other store.
 
 import asyncio
 import hashlib
-import os
 import resource
 import socket
-import threading
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -30,6 +28,7 @@ from failover.cli.processes import (
     run_until_signal,
     session_key_file,
 )
+from failover.cli.watchdogs import exit_when_stuck, exit_with_the_volume
 from failover.controller.adapters import OpenPorts, open_ports
 from failover.controller.assembly import Host, assemble
 from failover.controller.clock import SystemClock
@@ -37,12 +36,13 @@ from failover.controller.decisions.attaching import StoreReattachment
 from failover.controller.notifications.stored_outbox import OUTBOX_KEY, with_new_pages
 from failover.controller.policies.policy_watcher import PolicySource
 from failover.controller.policies.stored_policy import StoredPolicySource
+from failover.controller.watchdog import Watchdog
 from failover.controller.watches.cause import Cause
+from failover.controller.workers import WorkerCompute
 from failover.model.policy import Policy
 from failover.policy.endpoints import url_problem
 from failover.store.address import EtcdAddress, saved_address
 from failover.store.conversion import detach, detached_from, finish_detach, follow_store
-from failover.store.volume_watch import watch_volume
 from failover.telemetry import FanOutSink, LogSink, MetricsSink
 from failover.web.credentials import read_token
 from failover.web.seeding import Seeding, explaining_first_sync
@@ -78,6 +78,7 @@ class ControllerHostSettings:
     backup_settings: Path | None = None
     backup_folder: Path | None = None
     session_key: Path | None = None
+    watchdog: Watchdog = field(default_factory=Watchdog)
 
 
 def run_controller(
@@ -125,7 +126,9 @@ def run_controller(
         session_key=session_key_file(session_key, key),
     )
     _raise_open_file_limit()
-    _exit_with_the_volume(state, around)
+    exit_when_stuck(around.watchdog)
+    # Without etcd or `install`, a restart would replace a deleted store with an empty one.
+    exit_with_the_volume(state, must_exist=around.installed or store is not None)
 
     async def until_stopped() -> None:
         if seed_token is not None and served is not None:
@@ -173,21 +176,6 @@ async def _run_across_stores(
                 log_line(f"the store was not attached to etcd again: {way_back.failure}")
 
 
-def _exit_with_the_volume(state: Path, around: ControllerHostSettings) -> None:
-    """Ends the process once its volume stays unusable. A clean stop could hang on that volume, and a crash is safe (I17)."""
-
-    def give_up(why: str) -> None:
-        try:
-            log_line(f"the state directory {state} stays unusable ({why}): exiting, to be restarted")
-        finally:
-            os._exit(exit_codes.ERROR)
-
-    # Without etcd or `install`, a restart would replace a deleted store with an empty one.
-    must_exist = around.installed or around.store is not None
-    watch = partial(watch_volume, state, give_up, must_exist=must_exist)
-    threading.Thread(target=watch, name="volume", daemon=True).start()
-
-
 def _prepare_reattachment(state: Path, store: EtcdAddress | None) -> Attachment | None:
     """Prepare to reattach a detached store. None if the etcd address is unknown. Raises StoreError."""
     from failover.store.etcd.attaching import Attachment
@@ -221,8 +209,15 @@ async def _run_on_current_store(
         log_line(str(warning))
     counted = MetricsSink() if metrics else None
     sinks = [sink for sink in (LogSink(as_json=PROCESS.json_logs), counted) if sink is not None]
+    workers = WorkerCompute(log_line)
     ports = await open_ports(
-        policy, state, telemetry=FanOutSink(sinks), source=source, pool=True, name=vantage
+        policy,
+        state,
+        telemetry=FanOutSink(sinks),
+        source=source,
+        compute=workers,
+        watchdog=around.watchdog,
+        name=vantage,
     )
     try:
         if isinstance(policies, StoredPolicySource):
@@ -234,6 +229,7 @@ async def _run_on_current_store(
             await process.serve_metrics(metrics, counted)
         await process.run(*vantages)
     finally:
+        workers.close()
         await ports.close()
 
 
@@ -277,6 +273,7 @@ class ControllerProcess:
                 self._serve_while_leader(),
                 self._become_ready(),
                 self._back_up_daily(),
+                self._keep_planner_warm(),
                 self._sign_on.refresh_keys(),
                 self._sign_on.repeat_emergency_notices(),
             )
@@ -287,6 +284,10 @@ class ControllerProcess:
         """Report readiness once this controller is able to lead, because an upgrade then restarts the next."""
         await self._controller.loaded.wait()
         PROCESS.mark_ready()
+
+    async def _keep_planner_warm(self) -> None:
+        if isinstance(workers := self._controller.ports.compute, WorkerCompute):
+            await workers.keep_warm(lambda: self._controller.policy)
 
     async def _back_up_daily(self) -> None:
         if (folder := self._around.backup_folder) is not None:

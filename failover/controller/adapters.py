@@ -14,15 +14,16 @@ from pathlib import Path
 from random import SystemRandom
 from typing import TYPE_CHECKING
 
-from failover.controller.clock import InlineCompute, PoolCompute, SystemClock
+from failover.controller.clock import InlineCompute, SystemClock
 from failover.controller.ports import ApiAddress, Identity, Ports
+from failover.controller.watchdog import Watchdog
 from failover.databases import OpenDrivers
 from failover.dnszones import open_zones
 from failover.kube import access_warnings, open_clusters
 from failover.model.errors import LocalFault
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.policy import Policy
-from failover.model.ports import Cluster, DNSZone, ReplicatedStore, Telemetry
+from failover.model.ports import Cluster, Compute, DNSZone, ReplicatedStore, Telemetry
 from failover.model.telemetry import TelemetryEvent
 from failover.notifiers.sender import NetworkSender
 from failover.probes import ProberSet
@@ -34,8 +35,6 @@ from failover.store.writer import open_store
 
 if TYPE_CHECKING:
     from failover.kube.cluster import KubeCluster
-
-POOL_FROM_WORKLOADS = 500
 
 
 class SilentTelemetry:
@@ -90,8 +89,6 @@ class OpenPorts:
         await self.prober.close()
         await self.metrics.close()
         await self.ports.store.close()
-        if isinstance(self.ports.compute, PoolCompute):
-            self.ports.compute.close()
 
 
 async def open_ports(
@@ -100,7 +97,8 @@ async def open_ports(
     *,
     telemetry: Telemetry | None = None,
     source: str = "",
-    pool: bool = False,
+    compute: Compute | None = None,
+    watchdog: Watchdog | None = None,
     name: str = "",
 ) -> OpenPorts:
     """Open the adapters for a policy. A cluster or zone that cannot be opened is reported and left out. Raises StoreError.
@@ -117,10 +115,10 @@ async def open_ports(
     _report_unopened(teller, clock.now().wall, problems)
     prober = ProberSet(allow_cidrs=policy.fleet.probe_allow_cidrs, source=source)
     metrics = PrometheusClient(clock)
-    workloads = sum(len(application.workloads) for application in policy.applications)
     ports = Ports(
         clock=clock,
-        compute=PoolCompute() if pool and workloads >= POOL_FROM_WORKLOADS else InlineCompute(),
+        compute=compute or InlineCompute(),
+        watchdog=watchdog or Watchdog(),
         store=store,
         shared_store=store if isinstance(store, ReplicatedStore) else None,
         telemetry=teller,

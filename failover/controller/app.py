@@ -54,6 +54,7 @@ from failover.controller.storage.baseline_keeper import COPY_EVERY_S, BaselineKe
 from failover.controller.storage.journal_reader import JournalReader
 from failover.controller.storage.persistence import StatePersistence
 from failover.controller.storage.store_upkeep import StoreOnDisk, StoreUpkeep
+from failover.controller.watchdog import STALL_S
 from failover.controller.watches.cause import Cause
 from failover.controller.watches.drift import DRIFT_EVERY_S, DriftWatch
 from failover.controller.watches.journal_heads import JournalHeadWatch
@@ -78,7 +79,7 @@ from failover.model.rechecks import Look
 from failover.model.time import Now
 from failover.status.document import Status
 from failover.status.recovery_estimates import add_estimated_misses
-from failover.supervision import cancel_and_wait, start_task
+from failover.supervision import cancel_and_wait, start_task, unless_stray_cancellation
 
 RESPONSE_GRACE_S = 0.3
 """The time allowed for answering `store detach` or `store attach`, after which the controller stops."""
@@ -244,16 +245,24 @@ class Controller:
 
     async def serve(self, *more: Loop) -> None:
         """Run every loop, and `more`, until cancelled or until the store has moved. A loop that fails ends them all."""
-        outlook = start_task(self._outlook.run, restart=True)
+        outlook = start_task(self._outlook.run, self.context.report_defect, restart=True)
         try:
             async with asyncio.TaskGroup() as group:
-                tasks = [group.create_task(loop) for loop in (*more, *self._loops())]
+                tasks = [group.create_task(self._vital(loop)) for loop in (*more, *self._loops())]
                 await self.store_moved.wait()
                 await self.ports.clock.sleep(RESPONSE_GRACE_S)
                 for task in tasks:
                     task.cancel()
         finally:
             outlook.cancel()
+
+    async def _vital(self, loop: Loop) -> None:
+        """Runs a loop whose failure ends the process."""
+        try:
+            await unless_stray_cancellation(loop)
+        except Exception:
+            self.ports.watchdog.expect_end()
+            raise
 
     def _loops(self) -> Iterator[Loop]:
         """Yield every long-running loop that `serve` starts."""
@@ -288,10 +297,12 @@ class Controller:
         self._tasks.append(start_task(self.election.run, self.context.report_defect, restart=True))
         try:
             while True:
-                await self.tick()
-                await self.ports.clock.sleep(self.pace.tick_s)
+                with self.ports.watchdog.turn("the main loop", STALL_S + self.policy.fleet.timing.lease_s):
+                    await self.tick()
+                    await self.ports.clock.sleep(self.pace.tick_s)
         finally:
-            await self.stop()
+            with self.ports.watchdog.turn("stopping the controller", STALL_S):
+                await self.stop()
 
     async def stop(self) -> None:
         """Stop cleanly: release the lease and leave unfinished runs to the next leader."""

@@ -1,10 +1,8 @@
-"""The machine's clocks, and where big computations run: inline or in another process."""
+"""The machine's clocks, and computing without a worker process."""
 
 import asyncio
-import multiprocessing
 import time
 from collections.abc import Callable
-from concurrent.futures import ProcessPoolExecutor
 from datetime import UTC, datetime
 from typing import Any, TypeVar
 
@@ -30,23 +28,10 @@ class SystemClock:
 
 
 class InlineCompute:
-    """Runs a function in this process: for small fleets, commands and the simulation."""
+    """Computes in this process: for commands without a controller, and the simulation. A controller has `workers.py`."""
 
-    async def run(self, function: Callable[..., T], *arguments: Any) -> T:
+    async def run(self, function: Callable[..., T], *arguments: Any, can_wait: bool = False) -> T:
         return function(*arguments)
 
-
-class PoolCompute:
-    """Runs a function in another process, so that probes and the lease do not wait for a big plan."""
-
-    def __init__(self, workers: int = 1) -> None:
-        # gRPC does not survive a plain fork.
-        self._pool = ProcessPoolExecutor(workers, multiprocessing.get_context("forkserver"))
-
-    async def run(self, function: Callable[..., T], *arguments: Any) -> T:
-        loop = asyncio.get_running_loop()
-        return await loop.run_in_executor(self._pool, function, *arguments)
-
-    def close(self) -> None:
-        """Stop the worker process, with any plan that it computes."""
-        self._pool.shutdown(wait=False, cancel_futures=True)
+    async def forecast(self, function: Callable[..., T], *arguments: Any) -> T:
+        return function(*arguments)

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
 
+from failover.controller.watchdog import Watchdog
 from failover.kube import AccessWarning
 from failover.model.ids import ClusterName, DatabaseName, ZoneName
 from failover.model.ports import (
@@ -77,3 +78,4 @@ class Ports:
     access_warnings: Sequence[AccessWarning] = ()
     unreadable_keys: Mapping[ZoneName, str] = field(default_factory=dict)
     random: Random = field(default_factory=Random)
+    watchdog: Watchdog = field(default_factory=Watchdog)

@@ -11,6 +11,7 @@ FailoverError
 │   ├── StoreDoubt              missing, truncated, restored, newer: a person decides (I28)
 │   └── StaleEpoch              another leader holds a newer epoch; stop acting (I22)
 ├── NotLeader                   somebody else acts; carries who
+├── WorkerFailed                the process that computes plans or forecasts gave no answer
 └── TargetError                 something outside answered, or did not
     ├── LocalFault              our fault: name, certificate, token, 401, 403, exec plugin (never counts as down)
     │   └── Unauthorized        an API server refuses the credential itself (401)
@@ -99,6 +100,10 @@ class NotLeader(FailoverError):
 
 class StandsBy(NotLeader):
     """A request reached a standby controller, which did not act on it."""
+
+
+class WorkerFailed(FailoverError):
+    """A worker process gave no answer to a call, so there is no plan or forecast."""
 
 
 class TargetError(FailoverError):

@@ -41,10 +41,11 @@ from failover.model.objects import (
 )
 from failover.model.observation import ProbeDefinition, ProbeResult
 from failover.model.permit import Permit
-from failover.model.policy import WorkloadRef
+from failover.model.policy import Policy, WorkloadRef
 from failover.model.rechecks import WatchSign
 from failover.model.records import Quota, RecordSet, ServerAnswer, ZoneCapabilities, ZoneChange, ZoneState
 from failover.model.replication import MemberReport
+from failover.model.snapshot import Snapshot
 from failover.model.store_member import StoreMember
 from failover.model.team_steps import JobTemplate, StepJobState, TemplateState, VolumeRecovery
 from failover.model.telemetry import TelemetryEvent
@@ -64,9 +65,21 @@ class Clock(Protocol):
 
 
 class Compute(Protocol):
-    """Runs a pure function without blocking the event loop: in a process pool in production, inline in the simulation."""
+    """Runs a pure function without holding up the event loop. Raises the function's own error, or WorkerFailed."""
 
-    async def run(self, function: Callable[..., T], *arguments: Any) -> T: ...
+    async def run(
+        self,
+        function: Callable[..., T],
+        snapshot: Snapshot,
+        policy: Policy,
+        /,
+        *arguments: Any,
+        can_wait: bool = False,
+    ) -> T:
+        """Makes a plan. `can_wait`: no run starts from it, so it must not delay a plan from which one does."""
+
+    async def forecast(self, function: Callable[..., T], *arguments: Any) -> T:
+        """Computes something of any size that never delays a plan."""
 
 
 class Prober(Protocol):

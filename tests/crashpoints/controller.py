@@ -41,7 +41,8 @@ def _watch_what_is_opened(points: Points) -> None:
     from failover.controller.adapters import open_ports as real
 
     async def open_ports(*arguments: Any, **named: Any) -> Any:
-        opened = await real(*arguments, **named)
+        # A worker process changes nothing outside, and starting one would be a third of a cycle's work.
+        opened = await real(*arguments, **named | {"compute": None})
         watch_store(opened.ports.store, points)
         for cluster in opened.ports.clusters.values():
             watch_cluster(cluster, points)

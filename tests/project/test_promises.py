@@ -34,6 +34,7 @@ SUPERVISORS = {
     "failover/cli/main.py",
     "failover/controller/leading/election.py",  # gives the lease up, and raises again
     "failover/supervision.py",
+    "failover/controller/worker_process.py",  # sends the error to the controller
     "failover/probes/cadence.py",
     "failover/controller/policies/policy_watcher.py",
     "failover/controller/state/observed.py",  # one adapter that breaks stops no other zone

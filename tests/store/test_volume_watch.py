@@ -35,11 +35,11 @@ def test_only_unbroken_failures_count(tmp_path: Path, monkeypatch: pytest.Monkey
 
 
 WATCHING_PROCESS = """
-import pathlib, sys, threading, types
-from failover.cli.controller_process import _exit_with_the_volume
+import pathlib, sys, threading
+from failover.cli.watchdogs import exit_with_the_volume
 from failover.store import volume_watch
 volume_watch.EVERY_S = 0.0
-_exit_with_the_volume(pathlib.Path(sys.argv[1]), types.SimpleNamespace(installed=True))
+exit_with_the_volume(pathlib.Path(sys.argv[1]), must_exist=True)
 threading.Event().wait()
 """
 

@@ -66,6 +66,9 @@ class Log:
 class FakeFleet:
     """The world (clusters, zones, paths, disk) and the controllers that run in it."""
 
+    serves = False
+    """Whether a controller runs all its loops, the scheduler included."""
+
     def __init__(self, policy: Policy, clock: Clock, *, seed: int, ready_s: float = 1.0) -> None:
         self.policy = policy
         self.clock = clock
@@ -253,7 +256,7 @@ class FakeFleet:
             self.policy,
             Host(source=InMemoryPolicySource(), pace=self._pace, vantage=vantage, validate=no_problems),
         )
-        self._task = asyncio.ensure_future(self.controller.run())
+        self._task = asyncio.ensure_future(self.controller.serve() if self.serves else self.controller.run())
         return self.controller
 
     async def crash(self) -> None:

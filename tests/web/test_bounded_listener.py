@@ -245,3 +245,19 @@ async def test_a_renewed_certificate_is_served_and_a_broken_one_is_told(
     early = NOW - timedelta(days=5)
     assert (bool(watched.warning(early)), watched.pages(early), watched.pages(NOW)) == (True, False, True)
     assert "expired on 2026-03-02" in watched.warning(NOW + timedelta(days=1))
+
+
+async def test_the_listener_accepts_again_after_a_defect(monkeypatch: pytest.MonkeyPatch) -> None:
+    reported: list[object] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, about: reported.append(about["exception"]))
+
+    def admit_with_a_defect(made: socket.socket, neighbour: str) -> None:
+        made.close()
+        monkeypatch.undo()
+        raise KeyError(neighbour)
+
+    async with served() as there, session(there) as vantage:
+        monkeypatch.setattr(there.listener, "_admit", admit_with_a_defect)
+        (await silent(there.port)).close()
+        await until(lambda: reported)
+        assert (await vantage.get(PROBES_PATH)).status == 200

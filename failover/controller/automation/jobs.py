@@ -14,6 +14,7 @@ from typing import TypeVar
 from failover.controller.automation.attempts import Attempts
 from failover.controller.decisions.open_run import open_on_verdicts, open_run
 from failover.controller.state.context import Context
+from failover.controller.watchdog import WORK_S
 from failover.execution.guards.admission import check_applications
 from failover.model.errors import Refused, StoreError
 from failover.model.journal import AUTOMATION
@@ -97,7 +98,7 @@ class JobRunner:
     def start(self, due: Sequence[DueWork]) -> None:
         """Run the due work sequentially, in the background task."""
         if due:
-            self._task = start_task(partial(_run_sequentially, due), self._context.report_defect)
+            self._task = start_task(partial(self._run_sequentially, due), self._context.report_defect)
 
     async def finish(self) -> None:
         """Wait for the work under way."""
@@ -106,6 +107,13 @@ class JobRunner:
 
     async def stop(self) -> None:
         await cancel_and_wait(self._task)
+
+    async def _run_sequentially(self, due: Sequence[DueWork]) -> None:
+        for work in due:
+            # Work that hangs blocks this runner. Work that fails does not, so that is no reason for a restart.
+            turn = self._context.ports.watchdog.turn("a job of automation", WORK_S, must_succeed=False)
+            with suppress(StoreError), turn:  # `status` shows the store's trouble, and the work stays due
+                await work()
 
     async def _attempt(self, job: AutomationJob[Work], work: Work) -> None:
         """Plan the work, check the plan against the guards, and open a run for what they allow."""
@@ -130,9 +138,3 @@ class JobRunner:
             job.attempts.note_run(job.keys(work))
             if job.starts_at_once:
                 self._on_opened()
-
-
-async def _run_sequentially(due: Sequence[DueWork]) -> None:
-    for work in due:
-        with suppress(StoreError):  # `status` shows the store's trouble, and the work stays due
-            await work()

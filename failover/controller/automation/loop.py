@@ -33,6 +33,7 @@ from failover.controller.decisions.open_run import open_on_verdicts, outage_time
 from failover.controller.decisions.preemption import await_closing, stop_blocking_runs
 from failover.controller.pace import Pace
 from failover.controller.state.context import Context
+from failover.controller.watchdog import WORK_S
 from failover.execution.guards.admission import (
     check_applications,
     check_run,
@@ -192,15 +193,16 @@ class AutomationLoop:
     async def _decide_all(self, cases: list[Outage]) -> None:
         for case in cases:
             self._considered[case.key] = (case, self.context.now().mono)
-            self.context.deciding = True
-            try:
-                await self._decide(case)
-            except StoreError as error:
-                self.context.refusals[case.key] = (refuse("journal", str(error)),)
-            except Refused as error:  # the fleet changed between the check and the opening
-                self._record_refusals(case, error.refusals)
-            finally:
-                self.context.deciding = False
+            with self.context.ports.watchdog.turn(f"the decision about {case.key}", WORK_S):
+                self.context.deciding = True
+                try:
+                    await self._decide(case)
+                except StoreError as error:
+                    self.context.refusals[case.key] = (refuse("journal", str(error)),)
+                except Refused as error:  # the fleet changed between the check and the opening
+                    self._record_refusals(case, error.refusals)
+                finally:
+                    self.context.deciding = False
 
     async def _decide(self, case: Outage) -> None:
         """Plan the response to one outage, then open or widen runs for what the guards allow and record what they refuse."""

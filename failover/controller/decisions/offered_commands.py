@@ -10,11 +10,14 @@ from failover.controller.decisions.removing import objects_in_ledger
 from failover.controller.decisions.superseding import view_after_superseding
 from failover.controller.decisions.verbs import read_message
 from failover.controller.state.context import Context
+from failover.execution.guards.guard_context import GuardContext
 from failover.model import api
 from failover.model.errors import Refused, UsageError
 from failover.model.ids import RunId
 from failover.model.journal import RunState
+from failover.model.plan_request import PlanRequest
 from failover.model.reasons import Refusal
+from failover.model.snapshot import Snapshot
 from failover.planner import plan as make_plan
 
 PERSON = "a person"
@@ -76,12 +79,7 @@ def dry_run(context: Context, message: dict[str, Any]) -> list[Refusal]:
     try:
         route, request, _ = read_message(message)
         if isinstance(request, api.Planning):
-            wanted = plan_request(context, request, PERSON)
-            snapshot, situation = view_after_superseding((), context, wanted, context.judgement)
-            objects = (
-                objects_in_ledger(context, wanted) if wanted.run_kind.removes_objects else snapshot.objects
-            )
-            snapshot = snapshot_for_request(snapshot, context, wanted, objects)
+            wanted, snapshot, situation = _planner_input(context, request)
             plan = make_plan(snapshot, context.policy, wanted)
             return list(check_plan(context, plan, snapshot, situation, PERSON)[1])
     except (UsageError, Refused) as error:
@@ -92,3 +90,23 @@ def dry_run(context: Context, message: dict[str, Any]) -> list[Refusal]:
     if run is None or run.state not in STATES_NEEDED[route.name]:
         return [Refusal(code="", sentence=f"the run is {run.state if run else 'unknown'}")]
     return list(approval_refusals(context, run)) if route is api.APPROVE else []
+
+
+async def dry_run_in_background(context: Context, message: dict[str, Any]) -> list[Refusal]:
+    """Like `dry_run`, but a large fleet's plan is made in a worker process."""
+    try:
+        request = read_message(message)[1]
+        if not isinstance(request, api.Planning):
+            return dry_run(context, message)
+        wanted, snapshot, situation = _planner_input(context, request)
+        plan = await context.ports.compute.run(make_plan, snapshot, context.policy, wanted, can_wait=True)
+        return list(check_plan(context, plan, snapshot, situation, PERSON)[1])
+    except (UsageError, Refused) as error:
+        return [Refusal(code="", sentence=str(error))]
+
+
+def _planner_input(context: Context, request: api.Planning) -> tuple[PlanRequest, Snapshot, GuardContext]:
+    wanted = plan_request(context, request, PERSON)
+    snapshot, situation = view_after_superseding((), context, wanted, context.judgement)
+    objects = objects_in_ledger(context, wanted) if wanted.run_kind.removes_objects else snapshot.objects
+    return wanted, snapshot_for_request(snapshot, context, wanted, objects), situation

@@ -185,7 +185,7 @@ class Commands:
         result = await context.survivability(
             domains, pairs=request.pairs, snapshot=snapshot, policy=policy, is_proposed=bool(proposed)
         )
-        return survivability_row(result, estimate_rtos(context, policy))
+        return await context.ports.compute.forecast(survivability_row, result, estimate_rtos(context, policy))
 
     async def leave(self, request: api.Leaving, caller: Caller) -> api.Data:
         """Whether a cluster may leave the fleet. Changes nothing."""
@@ -374,7 +374,9 @@ class Commands:
         context = self._context
         snapshot, situation = view_after_superseding(taken, context, wanted, judgement)
         snapshot = snapshot_for_request(snapshot, context, wanted, objects)
-        plan = await context.ports.compute.run(make_plan, snapshot, context.policy, wanted)
+        plan = await context.ports.compute.run(
+            make_plan, snapshot, context.policy, wanted, can_wait=read_only or bool(wanted.assume_down)
+        )
         plan, refusals = check_plan(context, plan, snapshot, situation, actor, read_only=read_only)
         return with_superseding_notes(plan, (*taken, *taken_over_by(plan, context, wanted))), refusals
 

@@ -20,6 +20,7 @@ from failover.controller.status.missed_rpos import MissedRpos
 from failover.controller.status.service import ServiceRows
 from failover.controller.storage.journal_reader import JournalReader
 from failover.controller.storage.persistence import StatePersistence
+from failover.controller.watchdog import ELECTION_S
 from failover.health import restart_warm_up
 from failover.model.errors import StoreDoubt, StoreError, StoreUnavailable
 from failover.model.store_member import LEFT_BEHIND
@@ -77,19 +78,29 @@ class Election:
         return self.peers.another_leads if context.ports.shared_store else context.leadership.held_by_another
 
     async def _lead_or_stand_by(self) -> None:
+        context = self.context
+        with context.ports.watchdog.turn("the election", ELECTION_S):
+            leads = await self._try_to_lead()
+        if leads:
+            await context.leadership.keep(
+                lambda why: context.notice("leader.lost", f"leadership lost: {why}")
+            )
+
+    async def _try_to_lead(self) -> bool:
+        """Returns whether this controller has the lease. If not, it does a standby controller's duties."""
         context, leadership = self.context, self.context.leadership
         before = leadership.standby
         if leadership.lease is None and self.peers.unfit:
             raise StoreDoubt(f"this controller cannot become the leader: {self.peers.unfit}")
         if leadership.lease is not None or (not self.peers.preferred_leader and await self.lead_once()):
-            await leadership.keep(lambda why: context.notice("leader.lost", f"leadership lost: {why}"))
-        else:
-            leadership.trouble = ""  # a standby renews no lease, so its last failed renewal is of the past
-            context.clear_store_error()
-            if context.observed.identity_mismatches:  # the leader may have accepted a rebuilt cluster
-                await self.persistence.load_identities()
-            if before.partition(";")[0] != leadership.standby.partition(";")[0]:
-                context.emit_event("standby", f"standing by: {leadership.standby}")
+            return True
+        leadership.trouble = ""  # a standby renews no lease, so its last failed renewal is of the past
+        context.clear_store_error()
+        if context.observed.identity_mismatches:  # the leader may have accepted a rebuilt cluster
+            await self.persistence.load_identities()
+        if before.partition(";")[0] != leadership.standby.partition(";")[0]:
+            context.emit_event("standby", f"standing by: {leadership.standby}")
+        return False
 
     async def lead_once(self, *, take_over: bool = False, reviewed: bool = False) -> bool:
         """Tries to become the leader, with an epoch one above the highest in the store and in every readable fence.

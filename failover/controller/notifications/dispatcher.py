@@ -14,6 +14,7 @@ from failover.controller.notifications.courier import Courier
 from failover.controller.notifications.page_keeper import PageKeeper
 from failover.controller.notifications.stored_outbox import StoredOutbox
 from failover.controller.state.context import Context
+from failover.controller.watchdog import WORK_S
 from failover.model.codec import to_plain
 from failover.model.ports import Sender
 from failover.paging.alert import DECISION_CODES, INCIDENT, PagingAlert
@@ -140,7 +141,8 @@ class Dispatcher:
 
     async def _run(self) -> None:
         while True:
-            self._tick()
+            with self._context.ports.watchdog.turn("sending notifications", WORK_S):
+                self._tick()
             await self._context.ports.clock.sleep(self._every_s)
 
     def _tick(self) -> None:

@@ -18,6 +18,7 @@ from failover.controller.schedule.jobs import Execute, JobRefused, live_problems
 from failover.controller.schedule.schedule_history import ScheduleHistory
 from failover.controller.schedule.time_windows import Windows
 from failover.controller.state.context import Context
+from failover.controller.watchdog import WORK_S
 from failover.model.codec import to_plain
 from failover.model.drills import DrillMethod
 from failover.model.errors import Conflict, FailoverError, Refused, StoreError
@@ -94,10 +95,7 @@ class Calendar:
         try:
             while True:
                 try:
-                    await self._follow_leadership()
-                    if self._epoch is not None:
-                        await self._journal_again()
-                        await self._windows.follow()
+                    await self._keep_up()
                     await context.ports.clock.sleep(POLL_EVERY_S)
                 except (StoreError, Conflict) as error:
                     sentence = f"scheduled jobs cannot start, because the journal cannot be read: {error}"
@@ -107,6 +105,16 @@ class Calendar:
             self._stop_scheduling()
             for task in (starter, *self._tasks):
                 task.cancel()
+
+    async def _keep_up(self) -> None:
+        with self._context.ports.watchdog.turn("the scheduler", WORK_S, must_succeed=False):
+            await self._follow_leadership()
+            if self._epoch is not None:
+                await self._journal_again()
+        if self._epoch is not None:
+            await (
+                self._windows.follow()
+            )  # a plan for each application that is due, each with its own time limits
 
     async def _follow_leadership(self) -> None:
         """Starts the schedules on becoming leader, and stops them when leadership ends. Raises StoreError before anything has

@@ -7,6 +7,7 @@ I22). The `epoch` is a number that rises with each new leader. A separate task r
 from collections.abc import Callable
 
 from failover.controller.ports import Ports
+from failover.controller.watchdog import ELECTION_S
 from failover.model.errors import FailoverError, NotLeader, StoreError
 from failover.model.ids import Epoch
 from failover.model.ports import Lease
@@ -91,7 +92,8 @@ class Leadership:
             if lease is None:
                 return
             try:
-                renewed = await self._ports.store.renew(lease, seconds=self._timing().lease_s)
+                with self._ports.watchdog.turn("the renewal of the lease", ELECTION_S):
+                    renewed = await self._ports.store.renew(lease, seconds=self._timing().lease_s)
                 self.lease = renewed if self.lease is lease else self.lease
                 self.trouble = ""
             except NotLeader as error:

@@ -23,6 +23,7 @@ from failover.controller.state.databases import DATABASES_KEY
 from failover.controller.state.images import IMAGES_KEY
 from failover.controller.status.document import STATUS_KEY
 from failover.controller.status.incident_log import INCIDENTS_KEY, IncidentLog
+from failover.controller.watchdog import WORK_S
 from failover.health import DurableHealth, durable, restore
 from failover.model.codec import canonical_json, from_newer, later
 from failover.model.errors import Conflict, StoreError
@@ -212,7 +213,7 @@ class StatePersistence:
             ):
                 self._saving = start_task(self._follow_incidents, self._context.report_defect)
         elif self._anything_due(now):
-            self._saving = start_task(partial(self._save, now), self._context.report_defect)
+            self._saving = start_task(partial(self._save_watched, now), self._context.report_defect)
 
     def _anything_due(self, now: Now) -> bool:
         context, pace = self._context, self._pace
@@ -246,6 +247,10 @@ class StatePersistence:
     async def stop(self) -> None:
         """Cancel the saving that is under way."""
         await cancel_and_wait(self._saving)
+
+    async def _save_watched(self, now: Now) -> None:
+        with self._context.ports.watchdog.turn("saving the status", WORK_S):
+            await self._save(now)
 
     async def _save(self, now: Now) -> None:
         """Save the status document often and the rest less often, and read operator state that another process may have

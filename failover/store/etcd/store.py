@@ -210,6 +210,14 @@ class EtcdStore:
         return await done
 
     async def _write_waiting(self, term: Term) -> None:
+        try:
+            await self._write_batches(term)
+        finally:  # after a defect, no later writer would answer the calls that arrived meanwhile
+            for _, _, done in term.waiting:
+                if not done.done():
+                    done.set_exception(StaleEpoch(term.over))
+
+    async def _write_batches(self, term: Term) -> None:
         while term.waiting:
             batch, term.waiting = [one for one in term.waiting if not one[2].done()], []
             failure: StoreError | None = StoreUnavailable("the task that writes the journal has stopped")
