@@ -213,7 +213,8 @@ ConnectionDrain = Annotated[
         metavar="DURATION",
         parser=_parse_seconds,
         help="Time for open connections to close, e.g. 90s. The wait starts when the old DNS answer expires, and a "
-        "cluster's last replicas stop afterwards. Default: `connectionDrain` of each application.",
+        "cluster's last replicas stop afterwards. Default: `connectionDrain` of each application, or else until the "
+        "ingress closes a test connection.",
         show_default=False,
     ),
 ]

@@ -249,6 +249,7 @@ def _connect(context: Context, in_force: ActivePolicy, *, alone: bool) -> None:
     observed.on_server, observed.on_zone = server_turned, in_force.follow_members
     context.member_targets = lambda: in_force.probes.members
     context.checks_at, context.probe_of = in_force.checks_at, in_force.probe_of
+    context.kept_requests_at = in_force.kept_requests_at
     observed.owned_names = lambda: context.journal.owned
     observed.on_lost_changes = partial(context.emit_event, "target.trouble")
     observed.on_identity_mismatch = lambda name, why: context.emit_event(

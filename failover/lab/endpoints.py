@@ -3,9 +3,13 @@
 import asyncio
 import random
 import ssl
+import time
 from dataclasses import dataclass
+from weakref import WeakKeyDictionary
 
 from aiohttp import web
+
+CONNECTION_AGE_MAX_S = 0.5
 
 
 @dataclass(slots=True)
@@ -36,11 +40,12 @@ class Endpoint:
         self._address, self._port, self._tls = address, port, tls
         self.faults = EndpointFaults()
         self._runner: web.AppRunner | None = None
+        self._opened_mono = WeakKeyDictionary[object, float]()
 
     async def start(self) -> None:
         """Begin to serve."""
         app = web.Application()
-        app.router.add_get("/{path:.*}", self._serve)
+        app.router.add_get("/{path:.*}", self._serve_and_age)
         self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)
         await self._runner.setup()
         await web.TCPSite(self._runner, self._address, self._port, ssl_context=self._tls).start()
@@ -50,6 +55,14 @@ class Endpoint:
         if self._runner is not None:
             await self._runner.cleanup()
             self._runner = None
+
+    async def _serve_and_age(self, request: web.Request) -> web.Response:
+        """Closes an old connection after its answer, as docs/guides/connections.md asks of an ingress."""
+        opened_mono = self._opened_mono.setdefault(request.protocol, time.monotonic())
+        response = await self._serve(request)
+        if time.monotonic() - opened_mono > CONNECTION_AGE_MAX_S:
+            response.force_close()
+        return response
 
     async def _serve(self, request: web.Request) -> web.Response:
         faults = self.faults

@@ -53,7 +53,7 @@ class KeptCount:
 
 @value_type
 class KeptRequests:
-    """A drill's requests on kept connections, from all vantages. They count towards neither `stopAt` nor `rto`.
+    """A drill's requests on kept connections, from all vantages. They count towards `stopAt` and the outcome, not `rto`.
 
     `failed`: None if nothing was measured. `failure`: one example. `unmeasured`: a sentence for each target without a result.
     """

@@ -432,6 +432,8 @@ class Application:
     rto_s: float | None = later(None)
     connection_drain_s: float = later(0.0)
     """How long a planned move waits, after the old TTL, before it stops the last replicas in a cluster."""
+    ignores_connections: bool = later(False)
+    """`connectionDrain: 0s`. With neither this nor `connection_drain_s`, a move waits until it sees a connection close."""
     resumes_cron_jobs_when_silent: bool = later(False)
     """`resumeCronJobs: when-silent`: a `once` CronJob leaves a cluster that shows no sign of life, without being suspended."""
     checked: bool = later(True)

@@ -137,6 +137,8 @@ class Snapshot:
     """Applications with an unfinished run, and that run."""
     away: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
     """Clusters from which finished runs moved an application. Replicas that are still requested there need no further replacement."""
+    maybe_connected: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()
+    """Clusters whose replicas a move has left running for the application's open connections."""
     resting: BaselineRecordMap = field(default_factory=dict)
     """The baseline replicas of workloads that runs have scaled and that have not returned to their baseline."""
     drilled: frozenset[tuple[ClusterName, ApplicationName]] = frozenset()

@@ -23,6 +23,7 @@ from failover.model.steps import (
     Step,
     WaitObjectStep,
     WaitReadyStep,
+    WaitStep,
 )
 from failover.model.team_steps import TeamStep
 from failover.model.text import counted, join_abbreviated
@@ -87,6 +88,8 @@ def _describe_awaited(step: Step) -> str:
             return f"database {step.database} in {step.cluster}"
         case WaitServedStep():
             return f"{step.served} to serve in {step.cluster}"
+        case WaitStep() if step.watched_cluster:
+            return f"connections to {step.application} in {step.watched_cluster}"
     return f"the clients of {step.application}"
 
 

@@ -5,6 +5,7 @@ up `west`, waits for ready replicas, and then changes DNS. `later(x)` declares a
 the JSON while it has that value. I9, I18 and the like are rules in docs/development/invariants.md.
 """
 
+from collections.abc import Iterable
 from enum import StrEnum
 from typing import ClassVar, TypeAlias, TypeGuard, assert_never
 
@@ -19,6 +20,8 @@ from failover.model.records import RecordChange
 from failover.model.team_steps import TeamStep
 from failover.model.values import value_type
 from failover.model.zones import ZONE_PATIENCE_S
+
+CLOSED_IN = ":closed-in:"
 
 
 class ScaleField(StrEnum):
@@ -115,7 +118,8 @@ class ChangeRecordsStep:
 @value_type
 class WaitStep:
     """Wait `seconds` after the steps in `needs` are done: for an old TTL and a margin (I15), between stages of a
-    failback, or until open connections have closed (`for_connections`).
+    failback, or until open connections have closed (`for_connections`). A wait with a `watched_cluster` ends as soon as
+    that cluster's ingress closes a connection, and fails after `seconds`.
     """
 
     kind: ClassVar[str] = "wait"
@@ -126,6 +130,11 @@ class WaitStep:
     needs: tuple[StepId, ...] = ()
     reason: str = ""
     for_connections: bool = later(False)
+
+    @property
+    def watched_cluster(self) -> ClusterName | None:
+        """It is part of the id, and no field, so that 0.5.0 can read the step. That release waits for the whole time."""
+        return ClusterName(self.id.partition(CLOSED_IN)[2]) or None
 
 
 @value_type
@@ -271,3 +280,17 @@ def is_change(step: Step) -> TypeGuard[ChangeStep]:
 def is_shed(step: Step) -> TypeGuard[ScaleStep]:
     """Whether the step scales down a less important application to free capacity."""
     return isinstance(step, ScaleStep) and step.phase is Phase.SHED
+
+
+def watched_waits(steps: Iterable[Step]) -> list[WaitStep]:
+    """The waits that end when an ingress closes a connection."""
+    return [step for step in steps if isinstance(step, WaitStep) and step.watched_cluster]
+
+
+def last_stops(steps: Iterable[ScaleStep]) -> list[ScaleStep]:
+    """The steps that stop the last replica of a workload in a cluster. Replicas that are shed for another application do not count."""
+    return [
+        step
+        for step in steps
+        if step.owner is None and step.field is ScaleField.REPLICAS and step.before and not step.after
+    ]

@@ -316,11 +316,11 @@ class ApplicationSpec(Document):
         90.0,
         description="How long an added replica may crash, or fail to pull its image, before it is placed elsewhere.",
     )
-    connection_drain: Duration = Field(
-        0.0,
-        description="How long a planned move waits for open connections to close before it stops a cluster's last "
-        "replicas. The wait starts when the old DNS TTL has expired. Set it above your ingress's "
-        "maximum connection age. A move after an outage never waits.",
+    connection_drain: Duration | None = Field(
+        None,
+        description="How long a planned move waits for open connections, after the old DNS TTL, before it stops a "
+        "cluster's last replicas. Without it, they stop once the ingress has closed a test connection, and keep "
+        "running if that takes more than 90 s. A move after an outage never waits.",
     )
     manifests: OneLine | None = Field(
         None,

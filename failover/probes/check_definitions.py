@@ -60,6 +60,20 @@ class CheckBuilder:
                     request = replace(request, rechecked=True)
                 yield _directed_at_cluster(request, cluster, targets)
 
+    def kept_requests_at(
+        self, application: Application, cluster: ClusterName, own_probe: ProbeDefinition | None
+    ) -> list[ProbeDefinition]:
+        """One request for each endpoint of the application's DNS names in the cluster. Empty if it speaks no HTTP."""
+        by_endpoint: dict[str, ProbeDefinition] = {}
+        probe = application.data_probe
+        # A probe with an `address` does not go the way of the clients.
+        if probe and own_probe and probe.probe is not ProbeKind.TCP and not probe.address:
+            by_endpoint[own_probe.address] = own_probe
+        if _may_answer_get(probe):
+            for request in self.inferred_at(application, cluster):
+                by_endpoint.setdefault(request.address, request)
+        return list(by_endpoint.values())
+
     def _checks(self, application: Application, duty: CheckScope) -> Iterator[ProbeDefinition]:
         """Yields inferred checks for serving clusters. Standby clusters get certificate checks."""
         for cluster in (one for one in application.clusters if one in self.policy.fleet.region_of):

@@ -7,7 +7,7 @@ leader or during a pause.
 
 from collections.abc import Iterable, Iterator
 
-from failover.model.reasons import NEVER_OFFERED
+from failover.model.reasons import NEVER_OFFERED, OPEN_CONNECTIONS
 from failover.model.text import capitalised, counted, run_kind_text
 from failover.status.condition import DEFAULT, Condition, Rank, Severity
 from failover.status.document import ApplicationRow, ClusterRow, PauseRow, RunRow, Status
@@ -181,7 +181,8 @@ def run_conditions(status: Status, now: float) -> Iterator[Condition]:
         ):
             needs_a_person = _should_page(status, run, now)
             # After a drain, OK would invite the maintenance of a cluster that is not empty.
-            leads = _awaits_inventory(run, now) or (needs_a_person and run["run_kind"] == "drain")
+            is_not_empty = run["run_kind"] == "drain" and (needs_a_person or _spares_connections(run))
+            leads = _awaits_inventory(run, now) or is_not_empty
             yield Condition.of(
                 "run-partial",
                 run["id"],
@@ -248,11 +249,19 @@ def _should_page(status: Status, run: RunRow, now: float) -> bool:
     failing = any(one.get("failures") for one in applications)
     if run["run_kind"] == "deploy" and not failing and all(map(_has_its_replicas, applications)):
         return False
+    # No client fails, and the command has said so. Only a scheduled drain has told nobody that its clusters are not empty.
+    if _spares_connections(run) and not (run["run_kind"] == "drain" and run["actor"].startswith("schedule/")):
+        return False
     starved = any((desired := one.get("intended")) and desired.get("starved") for one in applications)
     if run["run_kind"] in ("sync", "rebalance") and not failing and not starved:
         return False
     just_told = typed and not failing and now - seconds_of(run["closed_at"]) < MANUAL_RUN_GRACE_S
     return not (run["run_kind"] in HARMLESS_IF_INCOMPLETE or just_told or _is_resolved(status, run))
+
+
+def _spares_connections(run: RunRow) -> bool:
+    """Whether the run is incomplete only because it has left replicas running for open connections."""
+    return {code for _, code in run.get("shortfalls", ())} == {OPEN_CONNECTIONS}
 
 
 def _has_its_replicas(application: ApplicationRow) -> bool:

@@ -22,11 +22,10 @@ from tests.support.policies import WEB
 AFTER_TTL_S = 5 + WAIT_MARGIN_S
 
 
-def shop_policy(wait_s: float = 0.0, **shop: Any) -> Policy:
+def shop_policy(wait_s: float | None = 0.0, **shop: Any) -> Policy:
     """The shop runs two replicas in each region. It has no database, and the fleet's one database writes in the west."""
-    policy = database_policy(
-        beside=False, members=3, dns=None, shop={"databases": (), "connection_drain_s": wait_s, **shop}
-    )
+    stated = {"connection_drain_s": wait_s or 0.0, "ignores_connections": wait_s == 0}
+    policy = database_policy(beside=False, members=3, dns=None, shop={"databases": (), **stated, **shop})
     (orders,) = policy.databases
     return replace(policy, databases=(replace(orders, members=orders.members[::-1]),))
 

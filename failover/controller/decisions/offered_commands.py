@@ -40,6 +40,8 @@ def request_of_command(command: str) -> dict[str, Any]:
     overrides = values("--override") + ["not-ours"] * ("--adopt" in words)
     overrides += ["soak"] * ("--all-at-once" in words)
     start: dict[str, Any] = {"verb": "start", "reason": "status says so", "overrides": overrides}
+    if values("--connection-drain") == ["0s"]:
+        start["connection_drain_s"] = 0.0
     only = {"applications": names} if (names := values("--application")) else {}
     match words:
         case ["failback" | "drain" | "evacuate" as verb, domain, *_]:

@@ -20,7 +20,12 @@ from failover.controller.drills.clients import (
 )
 from failover.controller.drills.commands import Execute, drill_request_fields
 from failover.controller.drills.incidents import measure_incidents
-from failover.controller.drills.kept_connections import failures_so_far, measure_kept
+from failover.controller.drills.kept_connections import (
+    excused_failures,
+    failures_so_far,
+    measure_kept,
+    order_id,
+)
 from failover.controller.drills.leftovers import Leftover, leftovers, unfinished_moves, unreadable_zones
 from failover.controller.drills.readiness import describe_unhealthy
 from failover.controller.drills.service import failing_traffic
@@ -143,9 +148,8 @@ class Conductor:
             case StartDrillFailback():
                 await self._fail_back(record, runs, self._remaining_changes(runs) if sight.left else [])
             case EndDrill():
-                ended = final_entry(
-                    record, runs, requests, move.stranded, measure_kept(context, record, runs)
-                )
+                kept, excused = measure_kept(context, record, runs), excused_failures(context, record, runs)
+                ended = final_entry(record, runs, requests, move.stranded, kept, excused)
                 await self._end(record, ended)
             case _:
                 assert_never(move)
@@ -270,6 +274,10 @@ class Conductor:
             ]
             if sentence := too_many_failures(samples, record.began.drill.stop_at):
                 return sentence
+            on_kept = context.kept_counts.samples_since(order_id(context), name, since)
+            unexcused = [sample for sample in on_kept if not switches.covers_sample(sample)]
+            if sentence := too_many_failures(unexcused, record.began.drill.stop_at):
+                return f"on keep-alive connections, {sentence}"
         return failing_traffic(context, record.began)
 
     def _count_requests(self, record: DrillRecord, runs: Sequence[Run]) -> Requests:

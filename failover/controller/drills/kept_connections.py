@@ -7,7 +7,7 @@ is the instruction that tells them which connections to hold. They report how ma
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 
-from failover.controller.drills.clients import mono_of, sample_max_age_s
+from failover.controller.drills.clients import Switchovers, mono_of, sample_max_age_s
 from failover.controller.state.context import Context
 from failover.execution.drills.fold import DrillRecord
 from failover.execution.drills.keep_alive import kept_requests, with_more_failures
@@ -99,6 +99,15 @@ def measure_kept(context: Context, record: DrillRecord, runs: Sequence[Run]) -> 
         until_mono = max(drained, turned_home - sample_max_age_s(context.policy))
         heard = kept_requests([one for one in order.targets if one.application in moved], series, until_mono)
     return with_more_failures(heard, record.measured.kept if record.measured else None)
+
+
+def excused_failures(context: Context, record: DrillRecord, runs: Sequence[Run]) -> int:
+    """How many requests on long-lived connections failed during a database's switchover, as those on new ones may."""
+    switchovers, began_mono, excused = Switchovers(context, runs), mono_of(context, record.began_at), 0
+    for application in record.began.moves:
+        samples = context.kept_counts.samples_since(order_id(context), application, began_mono)
+        excused += sum(not sample.succeeded and switchovers.covers_sample(sample) for sample in samples)
+    return excused
 
 
 def failures_so_far(context: Context, record: DrillRecord, runs: Sequence[Run]) -> KeptRequests | None:

@@ -139,6 +139,15 @@ class ActivePolicy:
             return [as_check(one) for one in own]
         return list(self.probes.builder(context.policy).inferred_at(application, cluster))
 
+    def kept_requests_at(self, name: ApplicationName, cluster: ClusterName) -> list[ProbeDefinition]:
+        """Return one request for each endpoint at which the application's clients may keep a connection to a cluster."""
+        policy = self._context.policy
+        application = next((own for own in policy.applications if own.name == name), None)
+        if application is None or not application.checked or cluster not in policy.fleet.region_of:
+            return []
+        own_probe = self.probe_of(Subject(cluster=cluster, application=name))
+        return self.probes.builder(policy).kept_requests_at(application, cluster, own_probe)
+
     def _targets_changed(self) -> None:
         self.probes.define(self._context.policy)
         self._restart_observing()

@@ -53,6 +53,7 @@ from failover.model.steps import (
     ConditionStep,
     ObjectStep,
     ScaleStep,
+    WaitStep,
     WriterMoveStep,
     worker_of,
 )
@@ -241,7 +242,7 @@ class Runner:
             return self._cron_jobs.change(run, step)
         if isinstance(step, WaitCronJobStep):
             return self._cron_jobs.observe(run, step)
-        if isinstance(step, ConditionStep):
+        if isinstance(step, ConditionStep | WaitStep):
             return self._waiting.observe(run, [action for action in actions if isinstance(action, Observe)])
         if isinstance(step, ScaleStep):
             return self._scale.round(run, step.cluster, actions)

@@ -62,6 +62,8 @@ def describe_step(run: Run, step: Step, progress: StepProgress, world: ObservedF
         yield f"waits until {step.workload} is gone from {step.cluster}"
     elif isinstance(step, WaitObjectStep):
         yield f"{step.application}: waits for {step.object} in {step.cluster}"
+    elif isinstance(step, WaitStep) and step.watched_cluster:
+        yield f"{step.application}: waits since {wait_began(run, step):%H:%M:%S} UTC, for up to {step.seconds:g} s: {step.reason}"
     elif isinstance(step, WaitStep):
         until = wait_began(run, step) + timedelta(seconds=step.seconds)
         yield f"{step.application}: waits until {until:%H:%M:%S} UTC: {step.reason}"

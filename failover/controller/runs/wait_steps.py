@@ -1,7 +1,7 @@
 """Checks whether the waiting steps of a run are over, for example whether enough replicas are ready in `west`.
 
 A step can also wait until a single writer (a workload that must never run in two places) has no pod left in its old cluster.
-Waits for rollouts, objects and dry runs are passed on to their own classes.
+Waits for rollouts, objects, dry runs and open connections are passed on to their own classes.
 
 Clusters are read independently: one that hangs must not hide that the others are ready.
 """
@@ -13,6 +13,7 @@ from functools import partial
 from math import inf
 from typing import assert_never
 
+from failover.controller.runs.connection_waits import ConnectionWaits
 from failover.controller.runs.dry_runs import DryRuns
 from failover.controller.runs.object_waits import ObjectWaits
 from failover.controller.runs.ready_replicas import ReadinessReader
@@ -39,6 +40,7 @@ from failover.model.steps import (
     Step,
     WaitObjectStep,
     WaitReadyStep,
+    WaitStep,
     WriterMoveStep,
 )
 from failover.supervision import cancel_and_wait, start_task
@@ -71,6 +73,7 @@ class WaitingSteps:
         self._objects = ObjectWaits(context)
         self._rollouts = RolloutWaits(context, reader, self._objects)
         self._dry_runs = DryRuns(context)
+        self._connections = ConnectionWaits(context)
         self._reading: dict[tuple[RunId, ClusterName], asyncio.Task[None]] = {}
         self._unchanged: dict[tuple[RunId, ClusterName], asyncio.Task[None]] = {}
         """Tasks that end when the workloads change after their last read."""
@@ -111,6 +114,8 @@ class WaitingSteps:
                 event = self._check_stopped(run, step, since)
             elif isinstance(step, WaitObjectStep):
                 event = self._objects.check(run, step)
+            elif isinstance(step, WaitStep):
+                event = self._connections.check(run, step)
             elif isinstance(step, ChangeRecordsStep | WriterMoveStep | CronJobMoveStep):
                 continue  # it has a worker of its own
             else:
@@ -130,6 +135,7 @@ class WaitingSteps:
         await self._objects.stop()
         await self._rollouts.stop()
         await self._dry_runs.stop()
+        await self._connections.stop()
         self._reading.clear()
         self._unchanged.clear()
 

@@ -1,8 +1,8 @@
 """Receives the results of application health checks from the vantages, and passes each to `Checks`, once and in order.
 
 A request *by name* resolves a DNS name such as `shop.example.com`, as a client does. These results are also stored, to measure
-drills and the recovery time (`rto`). Requests on long-lived (`kept`) connections are counted separately, so that they affect
-neither `rto` nor a drill's limit of failed requests (`stopAt`).
+drills and the recovery time (`rto`). Requests on long-lived (`kept`) connections are counted separately, so that they do not
+affect the `rto`.
 """
 
 from failover.controller.drills.kept_connections import order_id

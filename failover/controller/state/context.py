@@ -140,6 +140,8 @@ class Context:
     """The probe of a cluster's endpoint, or an application's own probe there."""
     checks_at: Callable[[ApplicationName, ClusterName], Sequence[ProbeDefinition]] = lambda *_: ()
     """The requests that check an application in a cluster."""
+    kept_requests_at: Callable[[ApplicationName, ClusterName], Sequence[ProbeDefinition]] = lambda *_: ()
+    """One request for each way in which an application's clients connect to a cluster."""
     own_vantage: Callable[[], str] = str
     """The name of this controller's vantage, or ""."""
     drill_doing: str = ""
@@ -500,6 +502,7 @@ class Context:
             owned=self.journal.owned,
             busy=self.busy(),
             away=history.away,
+            maybe_connected=history.maybe_connected,
             suspensions=history.suspensions,
             reserved=reservations(self.open_runs(), self.observed.requested_replicas),
             windows=self.windows(),

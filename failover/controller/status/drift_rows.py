@@ -21,12 +21,12 @@ from failover.model.journal import Run, RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Application
 from failover.model.service import ApplicationPlace
+from failover.model.steps import last_stops
 from failover.model.text import join_abbreviated
 from failover.model.values import replace
 from failover.planner import DesiredState, DriftItem, find_drift
 from failover.planner.desired.dns_drift import removed_application_drift
 from failover.planner.desired.replica_drift import OverloadedCluster
-from failover.planner.moves.connections import last_stops
 from failover.status import document
 
 REUSE_FACTOR = 10.0

@@ -7,6 +7,8 @@ from failover.execution.drills.fold import DrillRecord
 from failover.execution.drills.keep_alive import summarize_kept
 from failover.execution.drills.team_steps import drilled_steps
 from failover.execution.runs.displaced import landed
+from failover.execution.runs.open_connections import waits_given_up
+from failover.execution.runs.outcome import is_short_only_of_stops, outcome_of
 from failover.model.drills import (
     DrillBegan,
     DrillEnded,
@@ -27,19 +29,32 @@ LISTED_MAX = 3
 
 
 def final_entry(
-    record: DrillRecord, runs: Sequence[Run], requests: Requests, stranded: str, kept: KeptRequests | None
+    record: DrillRecord,
+    runs: Sequence[Run],
+    requests: Requests,
+    stranded: str,
+    kept: KeptRequests | None,
+    kept_excused: int = 0,
 ) -> DrillEnded:
     """Builds the journal entry that ends the drill.
 
     `stranded` says why the drill has not failed back, which fails the drill; it is empty after a failback. `kept` counts the
-    requests on keep-alive connections, which never affect the outcome.
+    requests on keep-alive connections. A failed one fails the drill, except the `kept_excused` of a database's switchover.
     """
-    outcome, sentence = _outcome_and_summary(record, requests, kept)
+    outcome, sentence = _outcome_and_summary(record, requests, kept, is_emptied=not _kept_running(runs[:1]))
+    if outcome is DrillOutcome.PASSED and kept is not None and (kept.failed or 0) > kept_excused:
+        outcome, sentence = DrillOutcome.FAILED, f"the drill broke open connections: {sentence}"
     if stranded:
         before = f"{sentence}; " * (outcome is not DrillOutcome.PASSED and not stranded.endswith(sentence))
         outcome, sentence = DrillOutcome.FAILED, before + stranded
     if kept is not None and (kept.failed or outcome is DrillOutcome.PASSED):
         sentence += f"; {summarize_kept(kept)}"
+    if places := _kept_running(runs):
+        sentence += f"; the replicas of {places} kept running for open connections"
+    if runs[1:] and is_short_only_of_stops(runs[-1]):
+        sentence += (
+            f"; `{outcome_of(runs[-1].plan, runs[-1]).next_command}` stops those that the failback has left"
+        )
     if record.not_tested:
         names = (untested.application for untested in record.not_tested)
         sentence += f"; not tested: {join_abbreviated(names, LISTED_MAX)}"
@@ -58,6 +73,14 @@ def final_entry(
     )
 
 
+def _kept_running(runs: Sequence[Run]) -> str:
+    """Names the applications and clusters whose replicas these runs did not stop, such as `shop in east`."""
+    waits = (wait for run in runs for wait in waits_given_up(run))
+    return join_abbreviated(
+        dict.fromkeys(f"{wait.application} in {wait.watched_cluster}" for wait in waits), LISTED_MAX
+    )
+
+
 def not_proven_clause(began: DrillBegan) -> str:
     """Builds the clause of a drill's summary that names the applications whose recovery it could not prove, for example because
     they have no DNS name. Empty if there are none.
@@ -70,7 +93,7 @@ def not_proven_clause(began: DrillBegan) -> str:
 
 
 def _outcome_and_summary(
-    record: DrillRecord, requests: Requests, kept: KeptRequests | None
+    record: DrillRecord, requests: Requests, kept: KeptRequests | None, *, is_emptied: bool
 ) -> tuple[DrillOutcome, str]:
     began = record.began
     if record.turned is not None:
@@ -88,7 +111,8 @@ def _outcome_and_summary(
             f"and back, and no replicas were stopped in {began.domain}"
         )
     else:
-        what = f"{began.domain} was {'drained' if began.stays or record.not_tested else 'emptied'} and brought back"
+        is_whole = is_emptied and not began.stays and not record.not_tested
+        what = f"{began.domain} was {'emptied' if is_whole else 'drained'} and brought back"
     proven = [one.application for one in record.measured.recoveries]
     if began.not_proven and not requests.failed and not (proven and requests.asked):
         return DrillOutcome.PASSED, what
@@ -138,6 +162,8 @@ def _phase_spans(record: DrillRecord, runs: Sequence[Run]) -> Iterator[Span]:
     drain = runs[0]
     ends: dict[str, float] = {Phase.DECIDE: second(drain.opened_at)}
     unfinished = {one.phase for one in drain.plan.steps if drain.steps[one.id].state is not StepState.DONE}
+    if is_short_only_of_stops(drain):  # the drill has meant to go on without those stops
+        unfinished = set()
     ends |= {"unfinished": second(drain.closed_at)} if unfinished and drain.closed_at else {}
     for step in (one for one in drain.plan.steps if one.phase not in unfinished):
         waits_for_ttl = step.phase is Phase.DNS_EFFECTIVE and not isinstance(step, ChangeRecordsStep)

@@ -15,7 +15,7 @@ UNMEASURED_MAX = 10
 NOT_REPORTED = "no vantage reported a keep-alive connection; older vantage versions do not open any"
 KEEP_ALIVE_ADVICE = (
     "A client with a keep-alive connection stays connected to the old ingress after the pods have stopped. Limit "
-    "the age of connections at the ingress, and set the Application's `connectionDrain` to more than that age. "
+    "the age of connections at the ingress, and remove the Application's `connectionDrain` or set it above that age. "
     "Alternatively, `failover drain --keep-running` and a Drill with `how: traffic` move traffic without "
     "stopping pods. See docs/guides/connections.md for the settings."
 )

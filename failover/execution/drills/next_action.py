@@ -11,7 +11,7 @@ from typing import TypeAlias
 from failover.execution.drills.fold import DrillRecord
 from failover.execution.drills.team_steps import must_finish, step_failure, step_question
 from failover.execution.guards.admission import SCHEDULE_PREFIX
-from failover.execution.runs.outcome import outcome_of
+from failover.execution.runs.outcome import is_short_only_of_stops, outcome_of
 from failover.execution.runs.step_gate import is_superseded
 from failover.model.drills import DrillOutcome, DrillTurned
 from failover.model.journal import Run, RunState
@@ -103,7 +103,8 @@ def next_drill_action(record: DrillRecord, sight: DrillSituation) -> DrillAction
         and (holding := _action_during_hold(record, drain, sight)) is not None
     ):
         return holding
-    if not (sight.away or sight.left):
+    # Such a failback has brought the clients home. Another one would wait for the same connections.
+    if not (sight.away or sight.left) or (last is not drain and is_short_only_of_stops(last)):
         return EndDrill(sight.unfinished)
     if why := sight.barred or _reason_to_give_up(sight.runs[1:]):
         stranded = f"{record.began.domain} still awaits failback, because {why}" if sight.away else sight.left
@@ -133,7 +134,8 @@ def _early_stop(record: DrillRecord, sight: DrillSituation) -> DrillTurned | Non
         return turned(DrillOutcome.STOPPED, sight.unhealthy)
     if not drain.state.final or homeward:
         return None
-    if (outcome := outcome_of(drain.plan, drain)).state is not RunState.DONE:
+    outcome = outcome_of(drain.plan, drain)
+    if outcome.state is not RunState.DONE and not is_short_only_of_stops(drain):
         return turned(
             DrillOutcome.FAILED,
             f"the drill's drain ended in state {outcome.state}: {outcome.summary or drain.sentence}",

@@ -445,5 +445,5 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
         )
         yield (
             "Connections that clients opened to the other clusters during the drill were not measured. Such a connection "
-            "breaks if it is still open when the failback stops the last replica in its cluster."
+            "breaks if the failback empties its cluster after too short a `connectionDrain`."
         )

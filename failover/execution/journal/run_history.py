@@ -35,6 +35,7 @@ from failover.execution.runs.displaced import (
 from failover.execution.runs.external_changes import ScaleChanges
 from failover.execution.runs.first_publications import Publications, first_publications
 from failover.execution.runs.interrupted_deploys import InterruptedDeploy, interrupted_deploys
+from failover.execution.runs.open_connections import maybe_connected
 from failover.execution.runs.proven_versions import proving_runs
 from failover.model.baseline_records import BaselineRecordMap
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, ZoneName
@@ -140,6 +141,10 @@ class RunHistory:
     @cached_property
     def displacements(self) -> tuple[Displacement, ...]:
         return displacements(self.runs)
+
+    @cached_property
+    def maybe_connected(self) -> frozenset[tuple[ClusterName, ApplicationName]]:
+        return maybe_connected(self.runs)
 
     @cached_property
     def step_ledgers(self) -> StepLedgers:

@@ -15,6 +15,7 @@ from failover.execution.runs.next_command import (
     override_options,
     volume_options,
 )
+from failover.execution.runs.open_connections import waits_given_up
 from failover.execution.runs.step_gate import TARGET_ERROR
 from failover.model.codec import later
 from failover.model.ids import StepId
@@ -31,6 +32,7 @@ from failover.model.reasons import (
     KEEPS_WRITER,
     NEVER_OFFERED,
     NO_BACKUP,
+    OPEN_CONNECTIONS,
     RESTORE_RUNS,
     RUNS_TWICE,
     SHORTAGES,
@@ -58,6 +60,7 @@ BEST_EFFORT = (RunKind.REBALANCE, RunKind.PREPARATION)
 """These runs move what they can, and guarantee no final state."""
 NOT_ASKED_OF_AUTOMATION = ("mode", "busy", "no-writer", STEP_WAITS)
 """Automation leaves such applications to a person or to another run."""
+WITHOUT_WAIT = ("--connection-drain", "0s")
 LISTED_MAX = 2
 """A summary names this many shortfalls, and counts the rest."""
 SENTENCE_MAX = 400
@@ -89,6 +92,7 @@ REMEDIES = {
     BACKUP_UNPROVEN: "repair the backups or their report",
     RESTORE_RUNS: "let the earlier restore end",
     VOLUME_JOB_FAILED: "repair the Job",
+    OPEN_CONNECTIONS: "accept that requests on open connections fail",
     "workload-deleted": "create the workload again in the cluster where it was deleted",
     "no-writer": "",
     "host-missing": "make the database member's host name resolve",
@@ -263,12 +267,26 @@ def steps_by_error(run: Run) -> dict[str, list[Step]]:
     return found
 
 
+def failure_sentences(run: Run) -> dict[str, str]:
+    """For each error, a sentence that also names its steps. A wait that spares open connections says itself what stays."""
+    sentences, spared = {}, waits_given_up(run)
+    for error, steps in steps_by_error(run).items():
+        sentences[error] = error if steps[0] in spared else f"{steps_name(steps)} failed: {error}"
+    return sentences
+
+
+def is_short_only_of_stops(run: Run) -> bool:
+    """Whether a run did everything except stop the replicas that open connections may still use."""
+    outcome = outcome_of(run.plan, run)
+    return outcome.state is RunState.PARTIAL and {gap.code for gap in outcome.missing} == {OPEN_CONNECTIONS}
+
+
 def _failed_steps(run: Run) -> Iterator[Shortfall]:
     failures = list(_root_failures(run)) if run.state is not RunState.ABORTED else []
-    names = {error: steps_name(steps) for error, steps in steps_by_error(run).items()} if failures else {}
+    sentences = failure_sentences(run) if failures else {}
     for step, refusal in failures:
         code = refusal.code if refusal.code != "single-writer" else "step-failed"
-        sentence = f"{names[refusal.sentence]} failed: {refusal.sentence}"
+        sentence = sentences[refusal.sentence]
         yield replace(
             _shortfall(run.plan.by_id[step].application, code, sentence), to_replace=refusal.to_replace
         )
@@ -483,6 +501,8 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
         return "", "failover step list"
     if first.code == WORKLOAD_MISSING:
         return "", SUGGEST_COMMAND
+    if first.code == OPEN_CONNECTIONS and plan.run_kind.about_database:  # the switch itself is made
+        return remedy, command_line(RunKind.SYNC, "", [first.application], WITHOUT_WAIT)
     if (command := _database_command(plan, first)) is not None:
         return remedy if command else "", command
     named = [first.code] if first.code in TO_OVERRIDE else []
@@ -490,7 +510,9 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
         plan.run_kind is RunKind.FAILBACK and first.code == "single-writer"
     ):  # its refusal says where the writer has to stop
         remedy, named = "choose the one cluster in which the single-writer workload should run", []
-    concerned = [one.application for one in missing if not named or one.code == first.code]
+    breaks_connections = first.code == OPEN_CONNECTIONS
+    only_for_first_cause = bool(named) or breaks_connections
+    concerned = [one.application for one in missing if not only_for_first_cause or one.code == first.code]
     failures = [refusal for _, refusal in _root_failures(run)] if run is not None else []
     if first.code == "not-ready" and failures and all(NEEDS_DNS_FIRST in one.evidence for one in failures):
         remedy, named = "accept that clients fail there until the certificate is issued", ["soak"]
@@ -498,7 +520,8 @@ def _next_step(plan: Plan, run: Run | None, missing: Sequence[Shortfall]) -> tup
     repeated = (rule for rule in plan.overrides if rule not in (*ONE_TIME_OVERRIDES, *NEVER_OFFERED))
     rules = dict.fromkeys((*repeated, *named))
     options = [*override_options(plan.run_kind, rules), *(["--previous"] * (plan.previous and run is None))]
-    options += (*connection_options(plan), *volume_options(plan, names, [first.code]))
+    options += WITHOUT_WAIT if breaks_connections else connection_options(plan)
+    options += volume_options(plan, names, [first.code])
     if first.code == "missing-rights":
         options.append("--grant")
     objects = dict.fromkeys(one.to_replace for one in missing if one.to_replace)

@@ -182,6 +182,8 @@ def _answer_from_journal(
         return _fail(code, f"cluster {step.cluster} stopped answering, so this run gave way to another run")
     if isinstance(step, TeamStep):
         return _answer_for_team_step(run, step, now)
+    if isinstance(step, WaitStep) and step.watched_cluster:
+        return GO  # its worker keeps the limit, since a new leader starts over with a new connection
     if isinstance(step, WaitStep):
         until = wait_began(run, step) + timedelta(seconds=step.seconds)
         return GO if now >= until else _wait("wait", step.reason, until)

@@ -8,7 +8,8 @@ from collections.abc import Collection
 from datetime import datetime, timedelta
 from typing import TypeAlias
 
-from failover.execution.runs.outcome import changes_made, changing_steps, outcome_of, steps_by_error
+from failover.execution.runs.open_connections import waits_given_up
+from failover.execution.runs.outcome import changes_made, changing_steps, failure_sentences, outcome_of
 from failover.execution.runs.step_gate import (
     NONE_BLOCKED,
     Blocked,
@@ -20,7 +21,6 @@ from failover.execution.runs.step_gate import (
 from failover.model.journal import AUTOMATION, AbortRequested, Run, RunState, StepState
 from failover.model.plan import RunKind
 from failover.model.reasons import Refusal
-from failover.model.step_names import steps_name
 from failover.model.steps import ChangeRecordsStep, ChangeStep, ConditionStep, Step, WaitStep
 from failover.model.time import exponential_backoff_s
 from failover.model.values import value_type
@@ -47,7 +47,7 @@ class ReadBack:
 class Observe:
     """Check whether what the step waits for has happened."""
 
-    step: ConditionStep | ChangeRecordsStep
+    step: ConditionStep | ChangeRecordsStep | WaitStep
 
 
 @value_type
@@ -113,7 +113,7 @@ def next_actions(
 def _action(step: Step, state: StepState) -> Action:
     """The next action of a step that may go."""
     if isinstance(step, WaitStep):
-        return FinishWait(step=step)
+        return Observe(step=step) if step.watched_cluster else FinishWait(step=step)
     if isinstance(step, ConditionStep):
         return Observe(step=step)
     if state is StepState.EFFECTED and isinstance(step, ChangeRecordsStep):
@@ -160,7 +160,9 @@ def _describe_abort(run: Run, abort: AbortRequested, done: int, planned: int) ->
 
 
 def _failed_state(run: Run) -> RunState:
-    """FAILED if nothing was changed, otherwise PARTIAL."""
+    """FAILED if nothing was changed, otherwise PARTIAL. Sparing open connections is no failure."""
+    if waits_given_up(run):
+        return RunState.PARTIAL
     changed = any(
         item.attempts and item.result is not None and item.result.landed for item in run.steps.values()
     )
@@ -172,6 +174,6 @@ def _failed_state(run: Run) -> RunState:
 
 def describe_failed_steps(run: Run, *, at_most: int = 5) -> tuple[str, ...]:
     """Each error once, with its steps. Steps that failed only because they needed another one are left out."""
-    causes = [f"{steps_name(steps)} failed: {error}" for error, steps in steps_by_error(run).items()]
+    causes = list(failure_sentences(run).values())
     more = len(causes) - at_most
     return (*causes[:at_most], f"and {more} more") if more > 0 else tuple(causes)

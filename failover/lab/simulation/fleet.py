@@ -344,6 +344,7 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
         tier=1,
         load=load,
         data_probe=DataProbe(path=shape.behaviour.probe_path),
+        ignores_connections=True,  # simulated clients keep none
         # Most fleets keep the default. Tying the option to a limit spares a further name for each shape.
         resumes_cron_jobs_when_silent=shape.deploys and shape.share < 1,
     )
@@ -363,6 +364,7 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
         on_shortage=OnShortage.PARTIAL,
         tier=2,
         load=load,
+        ignores_connections=True,
     )
     zone = Zone(
         name=ZONE,

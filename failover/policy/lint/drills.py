@@ -124,12 +124,12 @@ def _check_schedule(item: Parsed) -> Iterator[Problem]:
 
 
 def _connection_drain_s(item: Parsed, applications: Mapping[str, Any]) -> float:
-    """The longest time for which the drill's drain may wait for open connections, before the hold begins."""
+    """The longest `connectionDrain` for which the drill's drain waits, before the hold begins."""
     spec = item.document.spec
     if spec.how in ("traffic", "standby"):
         return 0.0
     moving = (one for name, one in applications.items() if not spec.applications or name in spec.applications)
-    return max((one.connection_drain for one in moving), default=0.0)
+    return max((one.connection_drain or 0.0 for one in moving), default=0.0)
 
 
 def _check_overlaps(timed: Sequence[tuple[Parsed, Any, float]]) -> Iterator[Problem]:
