@@ -114,7 +114,7 @@ class TeamCommands:
                 raise Refused([Refusal(code="stale-policy", sentence=sentence)])
             secrets = () if repeated else await self._store_revision(request, last, caller)
             await context.releases.read_files()
-            context.releases.offer_secrets(secrets)
+            context.releases.offer_secrets(secrets, [name])
             number = (await self._last_push(name)).number
             answer = {"revision": number, "version": context.releases.wanted[name].version}
             if number != request.base:

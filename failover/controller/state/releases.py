@@ -10,7 +10,7 @@ unchanged.
 
 import json
 from collections import Counter
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -26,6 +26,7 @@ from failover.model.policy import Application, WorkloadRef
 from failover.model.ports import Store
 from failover.model.reasons import Problem
 from failover.model.values import replace, value_type
+from failover.policy.manifests.configuration import with_keyed_digest
 from failover.policy.manifests.cron_jobs import body_with_starting_deadline
 from failover.policy.manifests.stored_versions import stored_release
 from failover.policy.requirements import UnmetByApplication
@@ -88,6 +89,8 @@ class Releases:
     """Applications with a Rollout that is not fully promoted, each with the clusters that lack it."""
     _workloads: frozenset[WorkloadRef] = frozenset()
     _bodies: dict[str, str] = field(default_factory=dict)
+    _keyed_bodies: dict[str, str] = field(default_factory=dict)
+    """The results of `body_for_clusters`, which is asked for each cluster every minute."""
     _secret: set[str] = field(default_factory=set)
     _offered: dict[str, str] = field(default_factory=dict)
     """Bodies of pushed Secrets, by digest, as clients have sent them."""
@@ -124,7 +127,7 @@ class Releases:
         self._bodies = {
             text_id: body for one in self.deployed.values() for text_id, body in one.bodies.items()
         }
-        self._secret = set()
+        self._secret, self._keyed_bodies = set(), {}
         self.wanted = {name: self._release(one) for name, one in self.manifests.items()} if self.key else {}
         self._keep_offered()
 
@@ -141,24 +144,30 @@ class Releases:
             item.ref for one in applications if one.name in unread for item in one.workloads
         }
 
-    def offer_secrets(self, bodies: Iterable[str]) -> list[str]:
-        """Keeps those of the Secrets sent by a client that belong to a known release, and returns the others."""
+    def offer_secrets(self, bodies: Sequence[str], applications: Collection[str] = ()) -> list[str]:
+        """Keeps those of the Secrets sent by a client that belong to these `applications` (() for all), and returns the others.
+
+        A right guess of another application's Secret must get the same answer as a wrong one.
+        """
+        named = self._digests_in_use(applications) if bodies else set()
         offered = {body_digest(self.key, body): body for body in bodies}
-        self._offered |= offered
-        self._keep_offered()
-        return [body for name, body in offered.items() if name not in self._offered]
+        self._offered |= {name: body for name, body in offered.items() if name in named}
+        return [body for name, body in offered.items() if name not in named]
 
     def _keep_offered(self) -> None:
         """Forgets the Secrets sent by clients that no release refers to."""
         if self._offered:
-            deployed = [
-                release
-                for one in self.deployed.values()
-                for release in (one.release, one.previous)
-                if release
-            ]
-            named = set[str]().union(*map(_digests_of, (*self.wanted.values(), *deployed)))
+            named = self._digests_in_use()
             self._offered = {name: body for name, body in self._offered.items() if name in named}
+
+    def _digests_in_use(self, applications: Collection[str] = ()) -> set[str]:
+        """The digests in the manifests and the last two deployed versions of these applications; () for all."""
+        deployed = (release for one in self.deployed.values() for release in (one.release, one.previous))
+        named = set[str]()
+        for release in (*self.wanted.values(), *deployed):
+            if release is not None and (not applications or release.application in applications):
+                named |= _digests_of(release)
+        return named
 
     def note_deployed(self, found: Deployed) -> None:
         """Registers a deploy, either a new one or one loaded after a restart."""
@@ -297,6 +306,17 @@ class Releases:
     def body(self, name: str) -> str | None:
         """The body that a digest names; None if the controller no longer has it."""
         return self._bodies.get(name) or self._offered.get(name)
+
+    def body_for_clusters(self, name: str) -> str | None:
+        """Like `body`, with the pods' digest of their Secrets keyed.
+
+        The key comes in only here, so versions and stored bodies are the same as in releases that wrote a plain digest.
+        """
+        if name not in self._bodies:
+            return self._offered.get(name)
+        if name not in self._keyed_bodies:
+            self._keyed_bodies[name] = with_keyed_digest(self._bodies[name], self.key)
+        return self._keyed_bodies[name]
 
     def _release(self, manifests: Manifests) -> Release:
         """Builds a release from manifests. Clusters without an override share one tuple: a fleet may hold 100,000 objects."""

@@ -26,8 +26,8 @@ ANSWER_MAX_S = 10.0
 
 
 async def body_of(context: Context, ref: ObjectRef, api_version: str, digest: str) -> str | None:
-    """The body that a digest names; None where neither the files, nor the last deploy, nor any cluster has it."""
-    known = context.releases.body(digest)
+    """The body that a digest names, as clusters get it; None where neither the files, nor the last deploy, nor any cluster has it."""
+    known = context.releases.body_for_clusters(digest)
     if known is not None or (ref.group, ref.kind) != ("", "Secret"):
         return known
     for cluster, rows in list(context.ledger):
@@ -66,7 +66,7 @@ async def require_secrets(
     is only displayed, so Secrets may be missing.
     """
     releases = context.releases
-    others = releases.offer_secrets(offered)
+    others = releases.offer_secrets(offered, wanted.applications)
     if wanted.run_kind is not RunKind.DEPLOY or not wanted.by_person or wanted.previous:
         return
     if others:

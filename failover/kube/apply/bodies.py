@@ -9,6 +9,7 @@ import base64
 import json
 import sys
 from collections.abc import Mapping
+from copy import deepcopy
 from functools import lru_cache
 from typing import Any
 
@@ -23,6 +24,7 @@ from failover.model.autoscaler_names import SCALED_OBJECT, limit_fields
 from failover.model.changes import ObjectChange
 from failover.model.ids import Epoch
 from failover.model.objects import CREATED_FOR, ObjectRef, ObjectState
+from failover.policy.manifests.configuration import ANNOTATION, digest_annotations
 
 ONLY_CREATE = "1"
 """No object ever has this resourceVersion: an apply with it creates, and fails with a conflict where the object exists."""
@@ -120,7 +122,23 @@ def with_preserved_values(sent: dict[str, Any], live: Mapping[str, Any], held_mi
             pauses = keda.is_paused_by_failover(live) if live else keda.pauses_in_standby(sent)
             sent = keda.with_live_activation(keda.paused(sent) if pauses else sent, live)
             return sent if sent["kind"] == keda.JOB_KIND else _with_held_limits(sent, live, held_minimum)
-    return sent
+    return _with_live_configuration(sent, live)
+
+
+def _with_live_configuration(sent: dict[str, Any], live: Mapping[str, Any]) -> dict[str, Any]:
+    """Keeps the pods' digest of their configuration while the workload's manifest is the one that was applied last.
+
+    The two digests then differ only if an earlier release wrote its own without a key. That is no reason to replace pods.
+    """
+    wanted, running = digest_annotations(sent), digest_annotations(live)
+    if not wanted or not running or wanted[ANNOTATION] == running[ANNOTATION]:
+        return sent
+    applied = (live["metadata"].get("annotations") or {}).get(DIGEST_ANNOTATION)
+    if applied != sent["metadata"]["annotations"][DIGEST_ANNOTATION]:
+        return sent
+    kept = deepcopy(sent)
+    digest_annotations(kept)[ANNOTATION] = running[ANNOTATION]
+    return kept
 
 
 def _with_held_limits(sent: dict[str, Any], live: Mapping[str, Any], held_minimum: int) -> dict[str, Any]:

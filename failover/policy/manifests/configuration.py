@@ -1,13 +1,19 @@
-"""Annotates pod templates with a digest of their ConfigMaps and Secrets, so that a configuration change replaces the pods."""
+"""Annotates pod templates with a digest of their ConfigMaps and Secrets, so that a configuration change replaces the pods.
+
+Manifests are rendered on machines that have no key, so their digest is a plain hash, which would confirm a guess of a Secret.
+Clusters get only a keyed one (`with_keyed_digest`), and viewers of the policy none.
+"""
 
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
 from failover.model.codec import canonical_json, digest
 from failover.model.ids import ClusterName
 from failover.model.objects import Manifest, ObjectRef
 from failover.model.references import configuration_of
+from failover.policy.withheld import body_digest
 
 ANNOTATION = "failover/configuration"
 """The pod template annotation that holds a digest of the configuration that the pods started with."""
@@ -31,6 +37,31 @@ def with_config_digests(
         else item
         for item in manifests
     )
+
+
+def with_keyed_digest(body: str, key: bytes) -> str:
+    """Returns an object's body as clusters get it: if its pods use a Secret, their digest is keyed with the installation's `key`."""
+    if ANNOTATION not in body:
+        return body
+    data = json.loads(body)
+    annotations = digest_annotations(data)
+    if not annotations or all(
+        kind != "Secret" for kind, _ in configuration_of(data["spec"]["template"].get("spec"))
+    ):
+        return body
+    # With the namespace, no team can have the key applied to a guess of another team's Secret.
+    namespace = data["metadata"].get("namespace", "")
+    annotations[ANNOTATION] = body_digest(key, f"{ANNOTATION} {namespace} {annotations[ANNOTATION]}")[:16]
+    return canonical_json(data)
+
+
+def digest_annotations(item: Mapping[str, Any]) -> dict[str, Any]:
+    """The annotations of an object's pod template if the digest is among them; otherwise empty."""
+    try:
+        annotations: dict[str, Any] = item["spec"]["template"]["metadata"]["annotations"]
+    except KeyError, TypeError:
+        return {}
+    return annotations if isinstance(annotations, dict) and ANNOTATION in annotations else {}
 
 
 def _annotate_manifest(
