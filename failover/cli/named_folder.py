@@ -57,7 +57,7 @@ def differs_from_controller(place: Place, local: LoadResult, *, manifests: bool 
     from failover.policy.documents import KINDS
 
     active = fetch_policy(place)
-    bundle = bundle_of(local, place.policies, active.key)
+    bundle = active.comparable(bundle_of(local, place.policies, active.key))
     if bundle.files != active.bundle.files and any(
         documents_by_name(bundle, kind) != documents_by_name(active.bundle, kind) for kind in KINDS
     ):

@@ -29,7 +29,7 @@ class FetchedPolicy:
     """The controller's active policy, decoded from `api_answers.PolicyInForce`.
 
     `takes_pushes`: False if the controller reads a folder on its own machine. `key`: the key for computing the digests of
-    Secrets; empty for a user who may not push.
+    Secrets; empty for a user who may not push. `limited_to`: the applications whose manifests the user may read; () for all.
     """
 
     revision: int
@@ -37,6 +37,13 @@ class FetchedPolicy:
     bundle: Bundle
     key: bytes
     teams: tuple[TeamPush, ...] = ()
+    limited_to: tuple[str, ...] = ()
+
+    def comparable(self, local: Bundle) -> Bundle:
+        """Returns a local bundle without what the controller keeps from this user."""
+        from failover.policy.bundle import for_reader
+
+        return local if self.key else for_reader(local, self.limited_to)
 
     @property
     def with_teams(self) -> Bundle:
@@ -66,6 +73,7 @@ def fetch_policy(place: Place, revision: int = 0) -> FetchedPolicy:
         bundle=replace(bundle, teams=()),
         teams=bundle.teams,
         key=answer.get("key", "").encode(),
+        limited_to=tuple(answer.get("limited_to", ())),
     )
 
 
@@ -132,6 +140,8 @@ def refusing_changes(place: Place, result: LoadResult) -> LoadResult:
     if refused and place.is_pushed:
         try:
             refused = added_or_changed(refused, policy_of(place).unmet)
+            if readable := fetch_policy(place).limited_to:  # nothing shows whether the others have changed
+                refused = {name: unmet for name, unmet in refused.items() if name in readable}
         except (Stop, FailoverError) as error:
             render.print_message(
                 f"every application counts as new, because the controller's policy cannot be read: {error}"
@@ -196,7 +206,7 @@ def secrets_for(
             f"{place.policies} holds no valid policy ({error.problems[0]}). Using the controller's policy instead."
         )
         return []
-    names = list(applications or (*result.manifests, *result.manifest_problems))
+    names = list(applications or held.limited_to or (*result.manifests, *result.manifest_problems))
     if problems := [
         one for name, found in result.manifest_problems.items() if name in names for one in found
     ]:
@@ -229,12 +239,12 @@ def changed_applications(
     result: LoadResult, place: Place, held: FetchedPolicy, names: Sequence[str]
 ) -> list[str]:
     """Return the applications in `names` whose document or manifests differ from the controller's."""
-    from failover.policy.bundle import bundle_of, documents_by_name, without_secret_digests
+    from failover.policy.bundle import bundle_of, documents_by_name
 
-    both = (bundle_of(result, place.policies, held.key), held.bundle)
+    both = (held.comparable(bundle_of(result, place.policies, held.key)), held.bundle)
     local, theirs = (
         (documents_by_name(one, "Application"), {str(item.application): item for item in one.manifests})
-        for one in (both if held.key else map(without_secret_digests, both))
+        for one in both
     )
     return [name for name in names if [one.get(name) for one in local] != [one.get(name) for one in theirs]]
 

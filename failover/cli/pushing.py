@@ -22,7 +22,7 @@ from failover.model import api
 from failover.model.codec import from_newer, to_plain
 from failover.model.errors import PolicyError
 from failover.model.text import counted, join_abbreviated, one_line
-from failover.policy.bundle import Bundle, bundle_of, documents_by_name, rolled_back, without_secret_digests
+from failover.policy.bundle import Bundle, bundle_of, documents_by_name, rolled_back
 from failover.policy.confinement import is_safe_relative_path, load_bundle
 from failover.policy.consequences import PolicyChangeContext, consequences_of
 
@@ -44,7 +44,7 @@ def active_and_local_policy(
     held = fetch_policy(place)
     bundle = bundle_of(result, place.policies, held.key)
     _require_folders(result.absent, held.bundle, bundle)
-    return held, bundle if held.key else without_secret_digests(bundle)
+    return held, held.comparable(bundle)
 
 
 def _require_folders(absent: Collection[str], held: Bundle, bundle: Bundle) -> None:
@@ -78,9 +78,18 @@ def diff(place: Place, output: render.Format, *, check_objectives: bool = False)
         render.print_message(
             "the values of Secrets were not compared: that requires permission to push the policy"
         )
+    _tell_limit(held)
     if check_objectives:
         return exit_codes.UNHEALTHY if any(one["lost"] for one in objectives) else exit_codes.DONE
     return exit_codes.CHANGES_PENDING if changes else exit_codes.DONE
+
+
+def _tell_limit(held: FetchedPolicy) -> None:
+    if held.limited_to:
+        render.print_message(
+            "the manifests and `overrides` of other applications are left out, because you are "
+            f"limited to {join_abbreviated(held.limited_to)}"
+        )
 
 
 def _objective_changes(place: Place, held: FetchedPolicy, bundle: Bundle) -> list[ObjectiveChange]:
@@ -225,6 +234,7 @@ def _print_consequences(consequences: list[api.Data]) -> None:
 def get(place: Place, revision: int, output: render.Format) -> None:
     """Writes the policy files into an empty folder."""
     held, folder = fetch_policy(place, revision), place.policies
+    _tell_limit(held)
     if render.data({"revision": held.revision, **to_plain(held.with_teams)}, output):
         return
     if not held.bundle.files:

@@ -227,7 +227,7 @@ class Released(TypedDict):
 
 class PolicyInForce(TypedDict):
     """`revision`: 0 while the controller reads its policy from a folder. `key`: the key for the digests of Secrets, sent only to
-    users who may push.
+    users who may push. `limited_to`: the only applications whose manifests, `overrides` and team pushes the user gets.
     """
 
     revision: int
@@ -235,6 +235,7 @@ class PolicyInForce(TypedDict):
     bundle: Data | None
     key: NotRequired[str]
     teams: NotRequired[list[Data]]
+    limited_to: NotRequired[list[str]]
 
 
 class ApplicationChecked(TypedDict):

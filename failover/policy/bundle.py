@@ -1,13 +1,13 @@
 """Builds the bundle: the form in which `failover policy push` sends a policy to the controller, and in which it is stored.
 
-A bundle holds the text of the policy files and the applications' rendered manifests. Every viewer can read it, so a Secret's
+A bundle holds the text of the policy files and the applications' rendered manifests. Viewers can read it, so a Secret's
 values are replaced by a digest; such a manifest is `withheld`. A manifest's `varied` holds its per-cluster variants.
 """
 
 import json
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -109,6 +109,46 @@ def without_secret_digests(bundle: Bundle) -> Bundle:
         teams=tuple(replace(push, objects=tuple(map(blank_pushed, push.objects))) for push in bundle.teams),
         manifests=tuple(replace(one, objects=tuple(map(blank, one.objects))) for one in bundle.manifests),
     )
+
+
+def for_reader(bundle: Bundle, applications: Collection[str]) -> Bundle:
+    """Returns the bundle for a user who may not push it, and may read the manifests of these applications; () for all.
+
+    The others lose their objects, their `overrides` and their teams' pushes. The result still loads as a policy.
+    """
+    bundle = without_secret_digests(bundle)
+    if not applications:
+        return bundle
+    return Bundle(
+        files={name: _without_overrides(text, applications) for name, text in bundle.files.items()},
+        manifests=tuple(
+            manifests if manifests.application in applications else only_workload_names(manifests)
+            for manifests in bundle.manifests
+        ),
+        teams=tuple(push for push in bundle.teams if push.application in applications),
+    )
+
+
+def only_workload_names(manifests: Manifests) -> Manifests:
+    """Keeps what compiling a policy needs of the manifests: which workloads they have."""
+    workloads = []
+    for item in manifests.objects:
+        if item.ref.workload is not None:
+            metadata = {"name": item.ref.name, "namespace": item.ref.namespace}
+            body = canonical_json(
+                {"apiVersion": item.api_version, "kind": item.ref.kind, "metadata": metadata}
+            )
+            workloads.append(Manifest(ref=item.ref, api_version=item.api_version, body=body))
+    return replace(manifests, objects=tuple(workloads))
+
+
+def _without_overrides(text: str, kept: Collection[str]) -> str:
+    """Removes `overrides` from a file's Applications, except the `kept` ones. A file that changes loses its comments."""
+    documents, is_changed = _documents(text), False
+    for document in documents:
+        if document["kind"] == "Application" and document["metadata"]["name"] not in kept:
+            is_changed |= document["spec"].pop("overrides", None) is not None
+    return _dump(documents) if is_changed else text
 
 
 def _documents(text: str) -> list[Any]:

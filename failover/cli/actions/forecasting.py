@@ -38,13 +38,9 @@ def _packed(place: Place, bundle: Bundle) -> api.Data:
     """A forecast goes by what is deployed, so of the manifests it needs only the workloads' names."""
     from failover.cli.policy_source import fetch_policy
     from failover.model.codec import to_plain
+    from failover.policy.bundle import only_workload_names
 
-    manifests = tuple(
-        replace(
-            own, objects=tuple(replace(one, body="{}", varied=()) for one in own.objects if one.ref.workload)
-        )
-        for own in bundle.manifests
-    )
+    manifests = tuple(map(only_workload_names, bundle.manifests))
     teams = fetch_policy(place).teams if place.is_pushed else ()
     packed: api.Data = to_plain(replace(bundle, manifests=manifests, teams=teams))
     return packed
@@ -65,4 +61,7 @@ def _named_folder(place: Place) -> Bundle | None:
         if active is None or active == load(place.policies).policy.generation:
             return None
     bundle = bundle_of(load_local_policy(place, with_teams=False), place.policies, b"")
-    return None if place.is_pushed and bundle.files == fetch_policy(place).bundle.files else bundle
+    if not place.is_pushed:
+        return bundle
+    held = fetch_policy(place)
+    return None if held.comparable(bundle).files == held.bundle.files else bundle

@@ -32,6 +32,8 @@ RESPONDERS_KINDS = frozenset(
     }
 )
 """The kinds of run that a responder may start, which only move deployed applications. Other kinds need an admin."""
+ABOUT_OBJECTS = frozenset(kind for kind in RunKind if kind is RunKind.DEPLOY or kind.removes_objects)
+"""Their plans list an application's objects, and quote what API servers say about its manifests."""
 
 
 def require_route(user: User, route: api.Route[Any]) -> None:
@@ -61,6 +63,13 @@ def users_for_route(users: Sequence[User], route: api.Route[Any]) -> tuple[User,
     if not allowed:
         raise refusal_of_all(refusals)
     return tuple(allowed)
+
+
+def readable_applications(users: Sequence[User]) -> tuple[str, ...]:
+    """The applications whose manifests one sender's grants may read; () for all."""
+    if not all(user.applications for user in users):
+        return ()
+    return tuple(sorted({name for user in users for name in user.applications}))
 
 
 def refusal_of_all(refusals: Sequence[NotPermitted]) -> NotPermitted:
@@ -122,7 +131,7 @@ def authorize_request(
         return request
     if request.kind in (RunKind.SWITCH, RunKind.REJOIN):
         return request  # its plan names the applications
-    if route is api.START:
+    if route is api.START or kind in ABOUT_OBJECTS:
         _require_among(user, request.applications)
     if request.applications:
         return request
@@ -142,7 +151,7 @@ def authorize_request(
 def why_not_permitted(
     context: Context, user: User | None, request: api.Planning, plan: Plan, superseded: Iterable[Run]
 ) -> str:
-    """Why the user may not start a plan, which everybody may read; "" if the user may."""
+    """Why the user may not start a plan that they have read; "" if the user may."""
     if user is None:
         return ""
     try:

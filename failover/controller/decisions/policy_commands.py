@@ -35,7 +35,7 @@ from failover.model.text import join_abbreviated
 from failover.model.values import replace
 from failover.planner.desired.policy_updates import policy_updates
 from failover.policy import LoadResult
-from failover.policy.bundle import Bundle, bundle_of, without_secret_digests
+from failover.policy.bundle import Bundle, bundle_of, for_reader
 from failover.policy.confinement import load_bundle, named_files
 from failover.policy.consequences import consequences_of
 from failover.policy.requirements import added_or_changed, problems_in
@@ -107,7 +107,10 @@ class PolicyCommands:
         }
 
     async def get(self, request: api.Revision, caller: Caller) -> api.Data:
-        """Return a policy revision. Only users who may push get the Secrets' digests and the digest key."""
+        """Return a policy revision. Only users who may push get the Secrets' digests and the digest key.
+
+        A user who is limited to applications gets no other application's manifests.
+        """
         releases, source, known = (
             self._context.releases,
             self._source,
@@ -125,10 +128,12 @@ class PolicyCommands:
         bundle = await read_bundle(self._store, number) if number else await self._bundle_from_folder()
         if bundle is not None and number and not request.revision:
             bundle = replace(bundle, teams=await self._teams.pushes())
-        plain = await asyncio.to_thread(
-            lambda: to_plain(bundle if trusted or bundle is None else without_secret_digests(bundle))
-        )
+        if bundle is not None and not trusted:
+            bundle = await asyncio.to_thread(for_reader, bundle, caller.reads_only)
+        plain = await asyncio.to_thread(to_plain, bundle)
         answer = {"revision": number, "takes_pushes": isinstance(source, StoredPolicySource), "bundle": plain}
+        if caller.reads_only:
+            answer["limited_to"] = list(caller.reads_only)
         if (
             plain and "teams" in plain
         ):  # a client pushes `bundle` back, and that holds the platform's part only

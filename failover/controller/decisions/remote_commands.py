@@ -6,7 +6,12 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
 from failover.controller.decisions.hold_commands import complete_release
-from failover.controller.decisions.permissions import authorize_request, may_start, refusal_of_all
+from failover.controller.decisions.permissions import (
+    authorize_request,
+    may_start,
+    readable_applications,
+    refusal_of_all,
+)
 from failover.controller.decisions.verbs import read_request
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
@@ -46,7 +51,8 @@ class RemoteCommands:
         except NotLeader as error:
             raise StandsBy(str(error), holder="") from None
         if not route.changes:
-            return await self._by_one_grant(users, route, request, Caller(actor=user.name))
+            reader = Caller(actor=user.name, reads_only=readable_applications(users))
+            return await self._by_one_grant(users, route, request, reader)
         sent = {key: value for key, value in fields.items() if key != "secrets"}
         mark = await asyncio.to_thread(digest, {**sent, "verb": route.name, "actor": user.name})
         key = (user.name, request_id)

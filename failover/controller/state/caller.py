@@ -25,6 +25,8 @@ class Caller:
     brief: bool = False
     unled: bool = False
     blank_receipt: RequestAnswered | None = None
+    reads_only: tuple[str, ...] = ()
+    """The applications whose manifests the sender may read, by any of their grants; () for all."""
 
     @property
     def request_id(self) -> str:
