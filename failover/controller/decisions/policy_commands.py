@@ -96,7 +96,7 @@ class PolicyCommands:
         for cluster, _, namespace in await lists.refresh(context.policy, namespaces):
             unknown.setdefault(cluster, {})[namespace] = None
         updates = await context.ports.compute.run(
-            policy_updates, context.snapshot(), context.policy, lists.unlisted(context.policy)
+            policy_updates, context.snapshot(), context.policy, lists.unlisted(context.policy), can_wait=True
         )
         return {
             "updates": [to_plain(one) for one in updates if one.application in asked],

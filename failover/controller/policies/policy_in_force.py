@@ -14,6 +14,7 @@ from failover.controller.policies.policy_watcher import NO_MANIFESTS, PolicySour
 from failover.controller.state.check_scopes import ScopeFinder
 from failover.controller.state.context import Context
 from failover.controller.state.probes import ActiveProbes
+from failover.controller.watchdog import WORK_S
 from failover.model.bursts import as_check
 from failover.model.errors import FailoverError, StoreError
 from failover.model.ids import ApplicationName, ClusterName, Subject
@@ -171,7 +172,8 @@ class ActivePolicy:
         while True:
             changed = await self._changes.get()
             try:
-                await self._adopt(changed)
+                with self._context.ports.watchdog.turn("activating a policy", WORK_S, must_succeed=False):
+                    await self._adopt(changed)
             except FailoverError as error:
                 self.source.refuse(f"is valid, but cannot be activated: {error}")
                 self._report_problems()

@@ -568,7 +568,7 @@ class Context:
     ) -> Survivability:
         """Forecasts the loss of each domain, by default under the active policy.
 
-        A large fleet's losses go to the `Compute` port in batches, so that the plan for a real loss waits for one batch at most.
+        A large fleet's losses go to the `Compute` port in batches, so that one person's large question holds up no other forecast.
         """
         snapshot, policy, steps = snapshot or self.snapshot(), policy or self.policy, self.step_facts()
         if is_proposed:
@@ -586,7 +586,7 @@ class Context:
         for batch in batches_of(policy, losses):
             if results:
                 await self.ports.clock.sleep(0)
-            results.append(await self.ports.compute.run(forecast, snapshot, policy, batch))
+            results.append(await self.ports.compute.forecast(forecast, snapshot, policy, batch))
         outcomes = {outcome.domains: outcome for result in results for outcome in result.outcomes}
         return replace(results[0], outcomes=tuple(outcomes[loss] for loss in losses))
 
