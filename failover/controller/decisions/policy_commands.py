@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from failover.controller.decisions.sign_on_checks import require_own_access, require_working_providers
 from failover.controller.decisions.step_commands import refuse_steps_during_upgrade
 from failover.controller.decisions.team_commands import TeamCommands
 from failover.controller.decisions.verbs import Verbs, verb
@@ -38,6 +39,7 @@ from failover.policy import LoadResult
 from failover.policy.bundle import Bundle, bundle_of, for_reader
 from failover.policy.confinement import load_bundle, named_files
 from failover.policy.consequences import consequences_of
+from failover.policy.lint.issuers import refuse_added_open_grants
 from failover.policy.requirements import added_or_changed, problems_in
 from failover.policy.teams.review import invalidated_pushes, shadowed_fields
 
@@ -177,6 +179,7 @@ class PolicyCommands:
         await self._check_requirements(source, result, known)
         refuse_steps_during_upgrade(self._context, result.policy)
         before = self._context.policy
+        refuse_added_open_grants(result.open_grants, before.issuers)
         self._check_sign_on(result.policy, request)
         if before.fleet.name and result.policy.fleet.name != before.fleet.name:
             raise _refused(
@@ -290,12 +293,17 @@ class PolicyCommands:
             )
             await self._teams.save(name, None, revision, self._context.leadership.epoch)
 
-    async def _warnings(self, result: LoadResult, request: api.Pushing) -> list[str]:
-        """Return the push's warnings. Raises Refused if the policy newly names a file that this controller lacks."""
+    async def _warnings(self, result: LoadResult, request: api.Pushing, caller: Caller) -> list[str]:
+        """Return the push's warnings.
+
+        Raises Refused if the policy newly names a file that this controller lacks, or would lock people out.
+        """
         before, after = self._context.policy, result.policy
         lacking, warnings = await asyncio.to_thread(_file_problems, before, after)
         if lacking and before.fleet.name:
             raise Refused([Refusal(code="missing-file", sentence=one) for one in lacking[:10]])
+        require_own_access(after, caller.identity)
+        await require_working_providers(before, after)  # it needs the files
         undone = [
             f"this undoes the team's push of application {name}: {last}"
             for name, last in (await self._pushes_to_undo(request)).items()
@@ -325,7 +333,7 @@ class PolicyCommands:
         return {
             "revision": request.base + 1,
             "generation": result.policy.generation,
-            "warnings": await self._warnings(result, request),
+            "warnings": await self._warnings(result, request, caller),
             "consequences": self._consequences(result.policy),
         }
 
@@ -341,7 +349,7 @@ class PolicyCommands:
             consequences: list[api.Data] = []
             if revision is None:
                 bundle, result = await self._validated(request)
-                warnings, known = await self._warnings(result, request), await self._revisions()
+                warnings, known = await self._warnings(result, request, caller), await self._revisions()
                 consequences = self._consequences(result.policy)
                 revoked = _users_by_digest(context.policy).keys() - _users_by_digest(result.policy).keys()
                 if len(known) == REVISIONS_KEPT:  # the oldest one goes now
@@ -373,8 +381,8 @@ def _ended_sessions(before: Policy, after: Policy) -> list[str]:
     """A warning for each Issuer that the push removes or points elsewhere."""
     staying = {(issuer.name, issuer.url, issuer.audience) for issuer in after.issuers}
     return [
-        f"warning: this ends every session of Issuer {issuer.name}, also yours if you have signed in there. "
-        "`policy rollback` does not undo that: a static admin would have to push the Issuer again"
+        f"warning: this ends every session of Issuer {issuer.name}. "
+        "`policy rollback` does not undo that: an admin would have to push the Issuer again"
         for issuer in before.issuers
         if (issuer.name, issuer.url, issuer.audience) not in staying
     ]

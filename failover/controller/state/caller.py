@@ -6,6 +6,7 @@ A remote user's change is journaled with a *receipt*, an entry that holds the re
 import json
 from typing import Any
 
+from failover.model.issuer import SignedInIdentity
 from failover.model.journal import Entry, RequestAnswered
 from failover.model.user import User
 from failover.model.values import replace, value_type
@@ -27,6 +28,8 @@ class Caller:
     blank_receipt: RequestAnswered | None = None
     reads_only: tuple[str, ...] = ()
     """The applications whose manifests the sender may read, by any of their grants; () for all."""
+    identity: SignedInIdentity | None = None
+    """Set if the sender has signed in at an Issuer."""
 
     @property
     def request_id(self) -> str:
