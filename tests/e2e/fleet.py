@@ -23,7 +23,6 @@ SHOP = f"shop.{ZONE}"
 SHOP_OBJECTS = Path(__file__).with_name("shop.yaml")
 REPLICAS = 2
 """In each region, as in shop.yaml."""
-CONNECTION_DRAIN_S = 25
 """Five seconds more than the age at which Traefik closes a connection (rig/addons.yaml)."""
 FLEET_TIMING = {"stable": "20s", "holdDown": {"changes": 100}}
 """By default a failback waits for 30 minutes, and a region that fails twice in a row is held down."""
@@ -186,7 +185,6 @@ class Fleet:
             dns=[{"name": SHOP, "zone": "main", "ttl": f"{self.ttl_s}s"}],
             probe={**derived, "caFile": "../shop-ca.pem"},
             rto="3m",
-            connectionDrain=f"{CONNECTION_DRAIN_S}s",
         )
         for name, how in (("monthly", "region"), ("weekly", "traffic")):
             policies.add_document(

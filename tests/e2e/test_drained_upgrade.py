@@ -11,7 +11,7 @@ import pytest
 
 from failover.cli import exit_codes
 from tests.e2e import policies
-from tests.e2e.fleet import CONNECTION_DRAIN_S, Fleet
+from tests.e2e.fleet import Fleet
 from tests.e2e.machine import Machine
 from tests.e2e.rig.images import EARLIER_IMAGE, IMAGE, PREVIOUS_COMMIT
 from tests.e2e.rig.rig import REGIONS, running_rig
@@ -43,7 +43,7 @@ def fleet(machine_before: Machine, tmp_path_factory: pytest.TempPathFactory) -> 
         found.serve_clients()
         with rig.earlier_release(PREVIOUS_COMMIT):
             install_the_earlier_release(found)
-            policies.change_spec(rig, "shop", connectionDrain=f"{CONNECTION_DRAIN_S}s")
+            policies.change_spec(rig, "shop", connectionDrain="25s")  # that release waits for nothing else
             found.laptop.write("policies/pages/invoices.yaml", UNSCOPED_CRON_JOB)
             found.laptop.type("failover policy push policies --yes")
             found.laptop.type("failover deploy pages --grant --all-at-once --yes")

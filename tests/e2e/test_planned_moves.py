@@ -1,13 +1,14 @@
-"""Planned work fails no request and pages nobody, with the wait and the recipe of docs/guides/connections.md."""
+"""Planned work fails no request and pages nobody, with the recipe of docs/guides/connections.md."""
 
-import json
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from failover.cli import exit_codes
+from tests.e2e import policies
+from tests.e2e.endless_connections import endless_connections
 from tests.e2e.fleet import REPLICAS, Fleet
 from tests.e2e.rig.images import NEXT_IMAGE
-from tests.e2e.rig.region import Region
 from tests.e2e.rig.rig import REGIONS
 
 AT_HOME = dict.fromkeys(REGIONS, (REPLICAS, REPLICAS))
@@ -24,29 +25,6 @@ def unnoticed(fleet: Fleet) -> Iterator[None]:
     assert not traffic.failed, traffic
     assert fleet.pages(began) == []
     assert (fleet.replicas(), fleet.records()) == (AT_HOME, records)
-
-
-@contextmanager
-def endless_connections(fleet: Fleet, region: Region) -> Iterator[None]:
-    """Takes the recipe out of this region's Traefik meanwhile."""
-
-    def restart_with(arguments: list[str]) -> None:
-        patch = [{"op": "replace", "path": "/spec/template/spec/containers/0/args", "value": arguments}]
-        region.kubectl(f"-n traefik patch deployment/traefik --type json --patch '{json.dumps(patch)}'")
-        fleet.wait_for("Traefik's restart", lambda: only_pod_has(arguments))
-        fleet.wait_until_calm()
-
-    def only_pod_has(arguments: list[str]) -> bool:
-        return [pod["spec"]["containers"][0]["args"] for pod in region.get("-n traefik pods")["items"]] == [
-            arguments
-        ]
-
-    before = region.get("-n traefik deployment/traefik")["spec"]["template"]["spec"]["containers"][0]["args"]
-    restart_with([argument for argument in before if "keepAliveMaxTime" not in argument])
-    try:
-        yield
-    finally:
-        restart_with(before)
 
 
 def test_a_drain_and_its_failback(fleet: Fleet) -> None:
@@ -74,20 +52,40 @@ def test_a_drill(fleet: Fleet) -> None:
     )
 
 
-def test_without_the_recipe_only_a_traffic_drill_spares_kept_connections(fleet: Fleet) -> None:
+def test_without_the_recipe_only_a_fixed_wait_breaks_kept_connections(fleet: Fleet) -> None:
     with endless_connections(fleet, fleet.regions["west"]):
         with unnoticed(fleet):
             fleet.laptop.type("failover drill run weekly --yes")
+        with unnoticed(fleet):
+            drained = fleet.laptop.type(
+                "failover drain region/west --reason maintenance --yes", exit_codes.PARTIAL
+            )
+            assert (fleet.published(), fleet.replicas()["west"]) == (
+                ["east", "central"],
+                (REPLICAS, REPLICAS),
+            )
+            assert "--connection-drain 0s" in " ".join(drained.split())
+            fleet.fail_back("west")
 
         began = time.time()
-        shown = fleet.laptop.type("failover drill run monthly --yes")
+        policies.change_spec(fleet.rig, "shop", connectionDrain="5s")
+        fleet.laptop.type("failover policy push policies --yes")
+        shown = fleet.laptop.attempt("failover drill run monthly --yes")
         traffic = fleet.traffic(began)
-    print(traffic, shown, sep="\n")
+        policies.change_spec(fleet.rig, "shop", connectionDrain=None)
+        fleet.laptop.type("failover policy push policies --yes")
+        report = fleet.laptop.read_json("failover drill report last -o json", 0, exit_codes.UNHEALTHY)
+        fleet.laptop.type(
+            "failover drill run monthly --yes"
+        )  # `status` shows a failed drill until one passes
+    print(traffic, shown.stdout, sep="\n")
     assert {request.client for request in traffic.failed} == {"kept-west"}
-    report = fleet.laptop.read_json("failover drill report last -o json")
     assert report["kept_connections"]["failed"] > 0
-    assert "no request failed" not in " ".join(shown.split())
-    assert (report["outcome"], report["requests"]["failed"], fleet.pages(began)) == ("passed", 0, [])
+    assert (shown.returncode != 0, report["outcome"] != "passed", report["requests"]["failed"]) == (
+        True,
+        True,
+        0,
+    )
 
 
 def test_an_upgrade_of_failover(fleet: Fleet) -> None:

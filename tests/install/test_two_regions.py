@@ -9,7 +9,8 @@ import pytest
 
 from tests.docs.pages import ROOT
 from tests.e2e import policies
-from tests.e2e.fleet import CONNECTION_DRAIN_S, REPLICAS, Fleet
+from tests.e2e.endless_connections import endless_connections
+from tests.e2e.fleet import REPLICAS, Fleet
 from tests.e2e.rig.addresses import NAME_SERVER, ZONE
 from tests.e2e.rig.rig import running_rig
 from tests.install.installation import PATIENTLY, Installation
@@ -39,8 +40,6 @@ def write_files(fleet: Fleet) -> None:
     fleet.laptop.write("policies/tsig.key", (fleet.rig.hub / "tsig.key").read_text(), 0o600)
     probe = policies.spec_of(fleet.rig, "shop")["probe"]
     policies.change_spec(fleet.rig, "shop", probe={**probe, "caFile": "../shop-ca.pem"})
-    # Step 5 asks for this if clients keep connections open. The rig's Traefik limits their age.
-    policies.change_spec(fleet.rig, "shop", connectionDrain=f"{CONNECTION_DRAIN_S}s")
 
 
 def test_the_page_leads_to_a_passed_drill(fleet: Fleet) -> None:
@@ -66,3 +65,13 @@ def test_the_page_leads_to_a_passed_drill(fleet: Fleet) -> None:
     assert [wanted for wanted, _ in fleet.replicas().values()] == [REPLICAS, REPLICAS]
     assert fleet.rig.regions["central"].get("-n shop deployments")["items"] == []
     assert fleet.wait_until_served(began, for_s=5).failed == []
+
+    # The rig's Traefik limits the age of connections. By default it does not.
+    with endless_connections(fleet, fleet.regions["east"]):
+        began = time.time()
+        shown = user.type(f"{drill} --yes")
+        traffic = fleet.wait_until_served(began, for_s=5)
+    assert "Passed: region/east" in shown
+    assert "kept running for open connections" in shown
+    assert (traffic.failed, len(traffic.of("kept-east").served_by)) == ([], 1)
+    assert [wanted for wanted, _ in fleet.replicas().values()] == [REPLICAS, REPLICAS]

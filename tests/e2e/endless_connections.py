@@ -1,0 +1,31 @@
+"""Gives an ingress Traefik's default: it never closes a connection that is in use."""
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from tests.e2e.fleet import Fleet
+from tests.e2e.rig.region import Region
+
+
+@contextmanager
+def endless_connections(fleet: Fleet, region: Region) -> Iterator[None]:
+    """Takes the recipe out of this region's Traefik meanwhile."""
+
+    def restart_with(arguments: list[str]) -> None:
+        patch = [{"op": "replace", "path": "/spec/template/spec/containers/0/args", "value": arguments}]
+        region.kubectl(f"-n traefik patch deployment/traefik --type json --patch '{json.dumps(patch)}'")
+        fleet.wait_for("Traefik's restart", lambda: only_pod_has(arguments))
+        fleet.wait_until_calm()
+
+    def only_pod_has(arguments: list[str]) -> bool:
+        return [pod["spec"]["containers"][0]["args"] for pod in region.get("-n traefik pods")["items"]] == [
+            arguments
+        ]
+
+    before = region.get("-n traefik deployment/traefik")["spec"]["template"]["spec"]["containers"][0]["args"]
+    restart_with([argument for argument in before if "keepAliveMaxTime" not in argument])
+    try:
+        yield
+    finally:
+        restart_with(before)
