@@ -23,7 +23,6 @@ SHOP = f"shop.{ZONE}"
 SHOP_OBJECTS = Path(__file__).with_name("shop.yaml")
 REPLICAS = 2
 """In each region, as in shop.yaml."""
-"""Five seconds more than the age at which Traefik closes a connection (rig/addons.yaml)."""
 FLEET_TIMING = {"stable": "20s", "holdDown": {"changes": 100}}
 """By default a failback waits for 30 minutes, and a region that fails twice in a row is held down."""
 CHART_VALUES = {
