@@ -3,6 +3,7 @@
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from fractions import Fraction
+from itertools import pairwise
 from typing import Any
 
 import pytest
@@ -113,6 +114,24 @@ def fleet(
         ttl_s=60,
         now=NOW,
         pod_start_s={} if start_s is None else {WEB: start_s},
+    )
+
+
+def with_weights_of(situation: AddressSituation, weight: int) -> AddressSituation:
+    """Each cluster's record has this baseline weight, and the suspension of north names its record."""
+    north, *others = situation.places
+    ((name, held),) = situation.outlook.clients.names.items()
+    held = replace(
+        held,
+        weights=tuple(-(-weight * percent // 100) for percent in held.weights),
+        resting=tuple(replace(one, weight=weight) for one in held.resting),
+    )
+    own = SuspendedName(key=(ZONE, *held.key), values=((address("north"), 0),), has_weights=True)
+    absence = replace(north.absence, names=(replace(own, percent=north.absence.percent),))
+    return replace(
+        situation,
+        places=(replace(north, absence=absence, suspension=absence), *others),
+        outlook=replace(situation.outlook, clients=replace(situation.outlook.clients, names={name: held})),
     )
 
 
@@ -323,3 +342,28 @@ def test_a_cluster_that_was_scaled_down_returns_only_if_it_carries_its_share(
         load=stated(percent, collapses=False),
     )
     assert decided(situation) == expected
+
+
+@pytest.mark.parametrize(
+    ("weight", "stages"),
+    [
+        (100, [10, 50, 100]),
+        (255, [10, 50, 100]),
+        (15, [7, 47, 100]),
+        (5, [20, 40, 100]),
+        (3, [34, 100]),
+        (1, [100]),
+    ],
+)
+def test_a_stage_is_named_for_the_share_that_whole_weights_give(weight: int, stages: list[int]) -> None:
+    for percent, following in pairwise([0, *stages]):
+        situation = with_weights_of(fleet(suspended(DEAD, 600, weights=True, percent=percent)), weight)
+        assert decided(situation) == ("recovered 100" if following == 100 else f"stage {following}")
+
+
+@pytest.mark.parametrize(("weight", "expected"), [(100, "stage 10"), (1, "not-ready")])
+def test_a_weight_of_one_returns_only_when_the_cluster_carries_its_whole_share(
+    weight: int, expected: str
+) -> None:
+    situation = fleet(suspended(DEAD, 600, weights=True), ready=(1, 6, 6))
+    assert decided(with_weights_of(situation, weight)) == expected

@@ -3,15 +3,18 @@
 Suspensions take no lock, so a record set may change between a run's plan and its step. `rebased` merges the two.
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from datetime import timedelta
 from fractions import Fraction
+from math import ceil
 
 from failover.model.endpoints import endpoint_values
 from failover.model.ids import ApplicationName, ClusterName, ZoneName
 from failover.model.journal import Run
+from failover.model.members import Weight
 from failover.model.plan import RunKind
 from failover.model.policy import Fleet
+from failover.model.record_families import has_uneven_families, record_weights
 from failover.model.records import FULL_WEIGHT, RecordChange, RecordSet, with_owners_edits
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ChangeRecordsStep
@@ -47,10 +50,36 @@ def at_percent(held: RecordSet, name: SuspendedName, percent: int) -> RecordSet:
     for value, reduced in values.items():
         if held.steered and value not in held.values:
             continue  # its owner has deleted the routing record
-        full = reduced or (held.baseline_weight(value) if value in held.values else FULL_WEIGHT)
-        stage = full if percent == 100 else scaled_weight(full, Fraction(percent, 100)) or min(full, 1)
+        stage = _stage_weight(_full_weight(held, value, reduced), percent)
         wanted[value] = max(stage, held.weight_of(value))
     return with_weights(held, wanted)
+
+
+def _full_weight(held: RecordSet, value: str, reduced: Weight) -> Weight:
+    return reduced or (held.baseline_weight(value) if value in held.values else FULL_WEIGHT)
+
+
+def _stage_weight(full: Weight, percent: int) -> Weight:
+    return full if percent == 100 else scaled_weight(full, Fraction(percent, 100)) or min(full, 1)
+
+
+def real_percents(held: RecordSet, name: SuspendedName, percent: int) -> Iterator[int]:
+    """The part of its weight that each record of the name's values really gets from `at_percent`, rounded up.
+
+    Most providers take only whole weights. So at "10 %" a weight of 100 gets 10 %, one of 5 gets 20 %, and one of 1 all.
+    """
+    for value, reduced in name.values:
+        full = _full_weight(held, value, reduced)
+        if isinstance(full, float):
+            yield percent
+        elif full:
+            stage = _stage_weight(full, percent)
+            yield ceil(Fraction(stage * 100) / full)
+            if has_uneven_families(held.members):  # its lighter record is rounded once more
+                whole, staged = (
+                    record_weights(held.members, {value: one}).get(value, {}) for one in (full, stage)
+                )
+                yield from (ceil(100 * Fraction(staged[kind]) / Fraction(whole[kind])) for kind in whole)
 
 
 def with_orders(held: RecordSet, zone: ZoneName, changes: Iterable[AddressChange]) -> RecordSet:

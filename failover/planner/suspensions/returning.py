@@ -17,6 +17,7 @@ from failover.model.time import exponential_backoff_s
 from failover.model.values import replace
 from failover.planner.clients.outlook import describe_shortage
 from failover.planner.clients.served_shares import CLEARLY_WORSE
+from failover.planner.records.suspended_values import real_percents
 from failover.planner.suspensions.situation import (
     CLEARLY_TIMES,
     AddressPlace,
@@ -65,8 +66,16 @@ def decide_return(
 
 
 def _next_percent(situation: AddressSituation, absence: Suspension) -> int:
-    later = [stage for stage in RETURN_STAGES if stage > absence.percent]
-    return min(later) if absence.has_weights and situation.adaptive else 100
+    """The next stage that the weights can express, as the percentage that it really gives. Its check and its texts use that."""
+    if not (absence.has_weights and situation.adaptive):
+        return 100
+    record_sets = {(name.zone, *held.key): held for name, held in situation.outlook.clients.names.items()}
+    weighted = [name for name in absence.names if name.has_weights and name.key in record_sets]
+    for stage in RETURN_STAGES:
+        percents = (real for name in weighted for real in real_percents(record_sets[name.key], name, stage))
+        if (percent := max(percents, default=stage)) > absence.percent:
+            return percent
+    return 100
 
 
 def _proof(situation: AddressSituation, place: AddressPlace, absence: Suspension) -> tuple[float, float]:
