@@ -83,7 +83,8 @@ def _refuse_unsafe_record(zone: Zone, item: RecordChange, seen: dict[dns.name.Na
             target=zone.name,
         )
     _refuse_unsafe_weights(zone, after, what)
-    if not after.steered and not 0 < after.ttl <= TTL_MAX_S:
+    keeps_ttl = item.before is not None and item.before.ttl == after.ttl  # its owner may have chosen any
+    if not (after.steered or keeps_ttl) and not 0 < after.ttl <= TTL_MAX_S:
         raise Rejected(f"{what}: the TTL must be between 1 s and a week, not {after.ttl} s", target=zone.name)
     types = seen.setdefault(name, set())
     if after.record_type in types:

@@ -56,7 +56,7 @@ def recovery_of(
         detection_s=reaction_s(policy, application, confirmed_s),
         pods_s=pods_s,
         promotion_s=max(waits, default=0.0),
-        ttl_s=max((name.ttl for name in application.dns), default=0),
+        ttl_s=max((name.cached_s for name in application.dns), default=0),
         waits_for_pods=application.traffic is not TrafficOrder.FIRST,
         steps=steps,
     )

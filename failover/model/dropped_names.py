@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ZoneName
 from failover.model.records import OwnedName
+from failover.model.served_records import with_possible_ipv6
 
 if TYPE_CHECKING:
     from failover.model.policy import Policy
@@ -33,7 +34,7 @@ def listed_names(policy: Policy) -> dict[NameKey, ApplicationName]:
 
 def dropped_names(policy: Policy, owned: Iterable[OwnedName]) -> dict[NameKey, ApplicationName]:
     """Return the managed DNS names that no application lists, sorted, each with an application that used to list it."""
-    listed = listed_names(policy)
+    listed = listed_names(with_possible_ipv6(policy))
     found = sorted(((zone, name, kind), owner) for zone, owner, name, kind in owned)
     return {key: owner for key, owner in found if key not in listed}
 

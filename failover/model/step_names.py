@@ -13,6 +13,7 @@ from failover.model.database_steps import (
 from failover.model.ids import StepId
 from failover.model.objects import ObjectAction
 from failover.model.plan import Plan
+from failover.model.records import RecordType
 from failover.model.steps import (
     ChangeRecordsStep,
     DryRunStep,
@@ -47,7 +48,9 @@ def step_name(step: Step) -> str:
             return f"the change of {step.workload} in {step.cluster} to {step.after} {what}"
         case ChangeRecordsStep():
             names = dict.fromkeys(change.after.name.rstrip(".") for change in step.changes)
-            return f"the change of {join_abbreviated(names, NAMES_SHOWN)} in zone {step.zone}"
+            only_ipv6 = {change.after.record_type for change in step.changes} == {RecordType.AAAA}
+            listed = join_abbreviated(names, NAMES_SHOWN) + (" (AAAA)" if only_ipv6 else "")
+            return f"the change of {listed} in zone {step.zone}"
         case ObjectStep():
             what = "change" if step.action is ObjectAction.APPLY else "removal"
             what = "handover" if step.action is ObjectAction.RELEASE else what

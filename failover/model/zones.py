@@ -114,7 +114,7 @@ class NameEndpoint:
 class DNSName:
     """One record set that publishes an application, at one provider. `clusters`: in order of preference for `first`.
 
-    `ttl`: seconds. `weighted`: every value carries a weight, so that a ramp gives exact shares.
+    `ttl`: the seconds that a change writes. `weighted`: every value carries a weight, so that a ramp gives exact shares.
     """
 
     name: str
@@ -130,6 +130,24 @@ class DNSName:
     """The external-dns instance that owns this DNS name only creates records, and never changes them."""
     endpoints: tuple[tuple[ClusterName, NameEndpoint], ...] = later(())
     """The clusters in which this name has its own endpoint instead of the cluster's."""
+    both_families: bool = later(False)
+    """The policy states no `type`, so an existing AAAA record moves with the A record (see `served_records.py`)."""
+    keeps_ttl: bool = later(False)
+    """The policy states no `ttl`, so an existing record keeps its own."""
+    served_ttl: int | None = later(None)
+    """The TTL that the zone serves, if that was read and differs from `ttl`."""
+    fading_ttl: int = later(0)
+    """A higher TTL that the record had so recently that resolvers may still hold answers with it."""
+
+    @property
+    def is_implied(self) -> bool:
+        """Whether this is the AAAA record of a name without `type`."""
+        return self.both_families and self.record_type is RecordType.AAAA
+
+    @property
+    def cached_s(self) -> int:
+        """How long resolvers keep today's answer. For a record that does not exist yet, the TTL that it will get."""
+        return self.ttl if self.served_ttl is None else self.served_ttl
 
     @property
     def steered(self) -> bool:

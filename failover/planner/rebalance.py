@@ -555,7 +555,7 @@ def _steps(
         fleet, traffic.changes, (ready.id,), "send traffic to the clusters that now run the replicas"
     )
     if records:
-        records.append(build.wait_for_old_ttl(records, needs=(ready.id,)))
+        records.append(build.wait_for_old_ttl(records, needs=(ready.id,), names=application.dns))
     surplus = (
         change.resize(f"removes {-change.more} replicas that now run in other clusters")
         for change in changes

@@ -10,9 +10,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from failover.model.databases import Database, Driver, Promote
+from failover.model.endpoints import endpoint_values
 from failover.model.ids import ClusterName
 from failover.model.objects import Manifests, cron_job_of
 from failover.model.policy import Application, Workload, WorkloadRef
+from failover.model.records import RecordType
 from failover.model.team_steps import MoveKind, StepDefinition, StepPlace, StepSite
 from failover.model.zones import Publish
 from failover.policy.bundle import Bundle, documents_by_name
@@ -50,6 +52,8 @@ class UpgradeFacts:
     workloads: Sequence[FoundWorkload] = ()
     reverted: Collection[str] = ()
     unread: Collection[ClusterName] = ()
+    ipv6_clusters: Collection[ClusterName] = ()
+    """The fleet's clusters that have an IPv6 endpoint."""
 
     @property
     def clusters(self) -> list[ClusterName]:
@@ -96,6 +100,9 @@ def facts_of(bundle: Bundle, result: LoadResult) -> Iterator[UpgradeFacts]:
             databases=[database for database in policy.databases if database.name in used],
             manifests=result.manifests.get(name),
             bodies=bodies,
+            ipv6_clusters=[
+                entry.name for entry in policy.fleet.clusters if endpoint_values(entry, RecordType.AAAA)
+            ],
         )
 
 
@@ -257,7 +264,34 @@ def _argo_hooks(facts: UpgradeFacts) -> Iterator[str]:
             yield f"{item['kind']}/{item['metadata']['name']}"
 
 
+# -- DNS ---------------------------------------------------------------------------------------------------------------
+
+
+def _names_without_type(facts: UpgradeFacts) -> Iterator[str]:
+    for name in facts.application.dns:
+        has_ipv6 = any(cluster in facts.ipv6_clusters for cluster in name.clusters)
+        if name.both_families and has_ipv6:
+            yield name.name.rstrip(".")
+
+
+def _names_without_ttl(facts: UpgradeFacts) -> Iterator[str]:
+    return (name.name.rstrip(".") for name in facts.application.dns if name.keeps_ttl)
+
+
 CHANGED_DEFAULTS = (
+    ChangedDefault(
+        name="aaaa-moves-too",
+        concerned=_names_without_type,
+        change="an AAAA record of this name that points to a cluster now moves with the A record. If it is not adopted, or the "
+        "zone's credentials may not change it, a drain leaves the replicas running",
+        keep="To manage only the A record, write `type: A`",
+    ),
+    ChangedDefault(
+        name="records-keep-their-ttl",
+        concerned=_names_without_ttl,
+        change="a move no longer sets the record's TTL to 60 s, and an `rto` counts the TTL that the zone serves",
+        keep="To keep setting it, write `ttl: 60s`",
+    ),
     ChangedDefault(
         name="source-steps-run-later",
         concerned=_source_steps_without_if_lost,

@@ -11,6 +11,7 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.policy import Application, ClusterEntry, Mode, Policy, Workload
 from failover.model.reasons import Refusal
 from failover.model.records import OwnedName, RecordType, label_of
+from failover.model.served_records import with_possible_ipv6
 from failover.model.text import join_abbreviated
 from failover.policy.selection import ignores
 
@@ -90,7 +91,7 @@ class _TwoPolicies:
             {one.name: one for one in p.applications} for p in both
         )
         self.old_zones, self.new_zones = ({one.name: one for one in p.zones} for p in both)
-        self.old_names, self.new_names = map(listed_names, both)
+        self.old_names, self.new_names = listed_names(before), listed_names(with_possible_ipv6(after))
         self.owners: dict[NameKey, set[ApplicationName]] = {}
         for zone, owner, name, kind in owned:
             self.owners.setdefault((zone, name, kind), set()).add(owner)

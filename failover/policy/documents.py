@@ -231,10 +231,14 @@ class DNSDocument(Document):
         [], description="Names of the DNSZone documents, if several providers serve the zone."
     )
     type: Literal["A", "AAAA", "CNAME"] = Field(
-        "A", description="Record type. A CNAME requires `publish: first`."
+        "A",
+        description="The only record type to manage. If omitted, an existing AAAA record that points to a cluster "
+        "moves with the A record. A CNAME requires `publish: first`.",
     )
     ttl: Duration = Field(
-        60.0, description="How long resolvers may keep an answer, whole seconds from 1s to 7d."
+        60.0,
+        description="How long resolvers may keep an answer, whole seconds from 1s to 7d. If omitted, an existing "
+        "record keeps its TTL, and only a new one gets the default.",
     )
     publish: Literal["all", "first"] = Field(
         "all",

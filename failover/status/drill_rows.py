@@ -97,6 +97,8 @@ class Allowance(TypedDict):
     needed_s: float
     holds: bool
     sentence: str
+    remedy: NotRequired[str]
+    """How to lower the TTL, if that would meet a missed objective. The sentence ends with it."""
 
 
 class Drills(TypedDict):

@@ -74,8 +74,8 @@ async def test_the_printed_lines_make_a_policy_whose_names_can_be_changed(
     lines = [line.strip() for line in shown.splitlines() if line.strip().startswith("- {")]
     assert lines == [
         "- {name: '*.shop.example.test', zone: public, steer: true, clusters: [north-1, south-1]}",
-        "- {name: admin.example.test, zone: public, type: CNAME, ttl: 30s, publish: first, clusters: [west-1]}",
-        "- {name: api.example.test, zone: public, type: A, ttl: 30s, clusters: [north-1, south-1]}",
+        "- {name: admin.example.test, zone: public, type: CNAME, publish: first, clusters: [west-1]}",
+        "- {name: api.example.test, zone: public, clusters: [north-1, south-1]}",
         "- {name: example.test, zone: public, steer: true}",
     ]
     words = " ".join(shown.split())

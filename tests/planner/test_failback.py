@@ -17,6 +17,7 @@ from failover.model.scheduling import QuotaAllowance, Scheduling
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitStep
 from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
+from failover.planner.steps.builder import with_dependencies
 from tests.planner.fleet import (
     EAST,
     NORTH,
@@ -160,7 +161,10 @@ def test_two_names_of_one_zone_ramp_together() -> None:
     ]
     made = back(evacuated(world))
     stages = [step for step in made.steps if isinstance(step, ChangeRecordsStep)]
-    assert [len(step.changes) for step in stages] == [2, 1]
+    first, ipv6, second = stages
+    assert [change.after.record_type for step in stages for change in step.changes] == ["A", "AAAA", "A"]
+    assert first.needs == ipv6.needs
+    assert ipv6.id not in with_dependencies([second.id], made.steps)
 
 
 def test_a_stand_in_that_kept_nothing_leaves_dns_before_it_stops() -> None:

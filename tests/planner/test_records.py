@@ -85,7 +85,10 @@ def test_a_name_that_would_be_left_with_nobody_stays_and_holds_no_other_up() -> 
     assert [record.record_type for record in made.after_records()] == [RecordType.A]
     assert any("keeps its values (2001:db8::3)" in note for note in made.applications[0].notes)
     world.judge("west", VerdictKind.HEALTHY)
-    assert left_out(world.plan(RunKind.DRAIN, "west", by_person=True)) == "empty-record-set"
+    drain = world.plan(RunKind.DRAIN, "west", by_person=True)
+    assert [refusal.code for refusal in drain.applications[0].held_back] == ["empty-record-set"]
+    assert [record.record_type for record in drain.after_records()] == [RecordType.A]
+    assert not [step for step in drain.scales if step.cluster == "west"]
 
 
 def test_a_value_of_unknown_origin_is_kept_and_told() -> None:
@@ -132,7 +135,7 @@ def test_first_leaves_a_serving_choice_alone_even_if_a_better_one_is_listed() ->
     assert "change-records" not in kinds(made)
 
 
-def test_a_cname_and_addresses_of_version_6_follow_too_in_one_atomic_step() -> None:
+def test_a_cname_and_addresses_of_version_6_follow_too_and_nothing_waits_for_the_latter() -> None:
     names = (
         dns(),
         dns(record_type=RecordType.AAAA),
@@ -144,14 +147,15 @@ def test_a_cname_and_addresses_of_version_6_follow_too_in_one_atomic_step() -> N
         records("West.example.net.", name="www.example.test.", record_type=RecordType.CNAME),
     ]
     made = world.lose("west")
-    (change,) = [step for step in made.steps if isinstance(step, ChangeRecordsStep)]
+    change, ipv6 = [step for step in made.steps if isinstance(step, ChangeRecordsStep)]
     assert [item.after.values for item in change.changes] == [
         (address("east"), address("north")),
-        ("2001:db8::1", "2001:db8::2"),
         ("north.example.net.",),
     ]
-    assert change.changes[1].before is not None
-    assert change.changes[1].before.values == ("2001:0db8::3", "2001:db8::1")
+    assert [(item.before.values, item.after.values) for item in ipv6.changes] == [
+        (("2001:0db8::3", "2001:db8::1"), ("2001:db8::1", "2001:db8::2"))
+    ]
+    assert not any(ipv6.id in step.needs for step in made.steps)
 
 
 def test_an_absent_record_set_is_created_with_the_policys_ttl() -> None:

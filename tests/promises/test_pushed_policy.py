@@ -11,7 +11,9 @@ from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.codec import canonical_json
 from failover.model.errors import Refused
+from failover.model.values import replace
 from failover.policy.confinement import load_bundle
+from failover.policy.generation import generation_of
 from failover.policy.teams.review import team_named
 
 RECORDED = Path(__file__).parent / "before-teams" / "pushed-policy.json"
@@ -29,7 +31,15 @@ def test_it_opens_unchanged_and_its_limited_token_cannot_push() -> None:
         assert await TeamStore(store).pushes() == ()
 
         result = load_bundle(bundle)
-        assert result.policy.generation == revisions[0].generation
+        # Its names state no `type` or `ttl`, which has meant something else since 0.5.0. Nothing else may differ.
+        as_then = tuple(
+            replace(one, dns=tuple(replace(name, both_families=False, keeps_ttl=False) for name in one.dns))
+            for one in result.policy.applications
+        )
+        assert (
+            generation_of(replace(result.policy, generation="", applications=as_then))
+            == revisions[0].generation
+        )
         assert [user.applications for user in result.policy.users] == [("beta",)]
         with pytest.raises(Refused) as refused:
             team_named(result, "beta")

@@ -237,7 +237,7 @@ class PreScalingJob(AutomationJob[Work]):
             applications = (
                 application for application in context.policy.applications if application.name == name
             )
-            ttl_s = max((dns.ttl for application in applications for dns in application.dns), default=0)
+            ttl_s = max((dns.cached_s for application in applications for dns in application.dns), default=0)
             kept_s = max(kept_s, ttl_s + WAIT_MARGIN_S)
         return kept_s
 

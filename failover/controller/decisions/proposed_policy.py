@@ -31,6 +31,7 @@ async def proposed_policy(context: Context, packed: api.Data) -> Policy:
             f"this is the policy of fleet {policy.fleet.name}, but the controller manages fleet {context.policy.fleet.name}"
         )
     policy = with_releases(policy, context.releases.effective_releases(context.deploying()))
+    policy = context.observed.served.complete(policy)
     if not policy.has_selectors:
         return policy
     listings = {name: seen.listings for name, seen in context.observed.inventories.items()}

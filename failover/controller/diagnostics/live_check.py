@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from failover.controller.clock import SystemClock
 from failover.controller.diagnostics.delivery_warnings import revert_warnings
-from failover.controller.diagnostics.name_checks import name_problems
+from failover.controller.diagnostics.name_checks import as_served_by, name_problems
 from failover.controller.diagnostics.step_checks import check_steps
 from failover.controller.diagnostics.volume_warnings import volume_warnings
 from failover.controller.state.observed import entries_at, workloads_at, zone_names
@@ -274,6 +274,7 @@ def _unprobed_api_warning(names: Iterable[str], why: str) -> PermissionProblem:
 
 async def check_zone(policy: Policy, zone: DNSZone) -> list[PermissionProblem]:
     """Problems that would hinder a failover in this zone, and names that no client can use yet, perhaps because the policy misspells them."""
+    policy = await as_served_by(policy, zone)
     name, (names, _) = zone.name, zone_names(policy.publishers, zone.name)
     found = list(await zone.check(names))
     failed = any(not item.warning for item in found)

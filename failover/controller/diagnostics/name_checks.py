@@ -9,19 +9,34 @@ import json
 import re
 from collections.abc import Iterator
 
+from failover.controller.state.observed import zone_names
 from failover.model.dns_names import absolute_name, canonical_value
+from failover.model.errors import TargetError
 from failover.model.inventory import PermissionProblem
 from failover.model.members import Member
 from failover.model.observation import ProbeKind
 from failover.model.owned_names import why_unwritable
 from failover.model.policy import Application, Policy
+from failover.model.ports import DNSZone
 from failover.model.probe_options import ProbeOptions
 from failover.model.records import CAPABILITIES, RecordSet, RecordType, ZoneState
+from failover.model.served_records import with_possible_ipv6, with_served_records
 from failover.model.text import join_abbreviated
 from failover.model.zones import DNSName
 from failover.planner.fleet_view import published_values
 
 _CHECK_TYPES = {ProbeKind.HTTPS: "HTTPS", ProbeKind.HTTP: "HTTP"}
+
+
+async def as_served_by(policy: Policy, zone: DNSZone) -> Policy:
+    """Completes the policy with the zone's AAAA records. If the zone cannot be read, the caller's own read says why."""
+    names, _ = zone_names(with_possible_ipv6(policy).applications, zone.name)
+    if names == zone_names(policy.applications, zone.name)[0]:
+        return policy
+    try:
+        return with_served_records(policy, {zone.name: await zone.read(names, ())})
+    except TargetError:
+        return policy
 
 
 def name_problems(policy: Policy, state: ZoneState, *, private: bool) -> Iterator[PermissionProblem]:

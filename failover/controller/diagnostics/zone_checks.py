@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from failover.controller.clock import SystemClock
-from failover.controller.diagnostics.name_checks import name_problems
+from failover.controller.diagnostics.name_checks import as_served_by, name_problems
 from failover.controller.state.observed import zone_names
 from failover.controller.state.quotas import quota_row
 from failover.controller.watches.drift import find_dns_drift
@@ -24,6 +24,7 @@ from failover.model.journal import Run
 from failover.model.policy import Policy
 from failover.model.ports import DNSZone
 from failover.model.records import RecordSet, ZoneState, label_of
+from failover.model.served_records import with_served_records
 from failover.model.values import value_type
 from failover.model.zones import Zone
 
@@ -79,6 +80,7 @@ def _zone_states(found: Sequence[dict[str, Any]]) -> dict[ZoneName, ZoneState]:
 
 async def _status(policy: Policy, entry: Zone, zone: DNSZone) -> dict[str, Any]:
     """Check and read one zone, and return its `dns status` row."""
+    policy = await as_served_by(policy, zone)
     names, applications = zone_names(policy.applications, entry.name)
     problems = list(await zone.check(names))
     state: ZoneState | None = None
@@ -141,7 +143,7 @@ def _provider_mismatches(policy: Policy, found: Sequence[dict[str, Any]]) -> dic
     """By zone, a sentence for each name whose values differ from those at another provider of the same domain."""
     states = _zone_states(found)
     differing: dict[str, list[str]] = {}
-    for application in policy.applications:
+    for application in with_served_records(policy, states).applications:
         for name in application.dns:
             state = states.get(name.zone)
             held = state.find(name.name, name.record_type) if state else None
@@ -170,6 +172,7 @@ def _format_answers(held: RecordSet | None) -> str:
 
 async def _verify(policy: Policy, entry: Zone, zone: DNSZone) -> dict[str, Any]:
     """Read one zone, and check that its name servers and resolvers give the same records."""
+    policy = await as_served_by(policy, zone)
     names, applications = zone_names(policy.applications, entry.name)
     row: dict[str, Any] = {
         "zone": str(entry.name),
@@ -253,6 +256,7 @@ def drift_since(
     `decided` holds the runs from before the zones were read. A run that ended meanwhile may explain a difference, so `again`
     rereads the journal, and only the differences found both times count.
     """
+    policy = with_served_records(policy, zones)
     found = find_dns_drift(policy, decided.runs, zones)
     if not found or decided.unknown:
         return found

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from failover.controller.clock import SystemClock
+from failover.controller.diagnostics.name_checks import as_served_by
 from failover.controller.diagnostics.switch_checks import discover_switch
 from failover.controller.diagnostics.zone_checks import chosen_zones
 from failover.controller.state.observed import zone_names
@@ -35,8 +36,15 @@ from failover.model.ids import ApplicationName, ClusterName
 from failover.model.members import Routing
 from failover.model.owned_names import why_unwritable
 from failover.model.policy import Application, OnShortage, Policy
-from failover.model.records import CAPABILITIES, SWITCHES, TTL_MAX_S, WIRE_TYPES, RecordSet, RecordType
+from failover.model.records import (
+    SWITCHES,
+    WIRE_TYPES,
+    RecordSet,
+    RecordType,
+    ZoneState,
+)
 from failover.model.scratch_names import is_scratch
+from failover.model.served_records import with_served_records
 from failover.model.text import join_abbreviated
 from failover.model.values import replace
 from failover.model.zones import DNSName, Publish, Zone
@@ -90,7 +98,7 @@ async def discover(policy: Policy, zone: str, documents: Documents = no_document
 
 async def _read_policy_names(policy: Policy, zone: ZoneAdapter) -> tuple[Listed, list[str]]:
     """Reads only the policy's DNS names, for a server that cannot list its zone. Also returns notes for the user."""
-    names, _ = zone_names(policy.applications, zone.name)
+    names, _ = zone_names((await as_served_by(policy, zone)).applications, zone.name)
     listed = {}
     for held in (await zone.read(names, ())).record_sets:
         kind = held.record_type.value
@@ -100,7 +108,7 @@ async def _read_policy_names(policy: Policy, zone: ZoneAdapter) -> tuple[Listed,
         )
     unlisted = (
         "an RFC 2136 zone cannot be listed and has no routing records, so only the DNS names in the policy are shown. "
-        f"Add any other DNS name to the policy as {{name: NAME, zone: {zone.name}, type: A}}"
+        f"Add any other DNS name to the policy as {{name: NAME, zone: {zone.name}}}"
     )
     return listed, [unlisted, *(one.sentence for one in await zone.check(names) if not one.warning)]
 
@@ -115,8 +123,10 @@ class _Survey:
             with_indirect_endpoints(listed, endpoints_of(policy)),
         )
         self._values = {key: item.values for key, item in listed.items()}
+        addresses = tuple(item.record_set() for (_, kind), item in listed.items() if kind in WIRE_TYPES)
+        served = with_served_records(policy, {entry.name: ZoneState(zone=entry.name, record_sets=addresses)})
         self._written = [
-            (one, item.name) for item in policy.applications for one in item.dns if one.zone == entry.name
+            (one, item.name) for item in served.applications for one in item.dns if one.zone == entry.name
         ]
         existing = {name for name, kind in listed if kind in WIRE_TYPES and not is_scratch(name, self._apex)}
         self._marks = owner_sentences(existing, self._values, ())
@@ -185,14 +195,11 @@ class _Survey:
             yield replace(
                 proposal,
                 record_type=kind,
-                ttl=self._nearest_allowed_ttl(one.ttl),
+                ttl=one.ttl,
+                keeps_ttl=True,
                 publish=publish,
                 clusters=self._clusters([one]),
             )
-
-    def _nearest_allowed_ttl(self, ttl: int) -> int:
-        """The nearest TTL that a policy may have."""
-        return min(max(ttl, CAPABILITIES[self._entry.provider].minimum_ttl), TTL_MAX_S)
 
     def _check_writable(
         self, name: DNSName, checks: HealthCheckIds, *, written: bool
@@ -267,13 +274,11 @@ class _Survey:
         """Yields the steps that the user must take besides adding the policy entry."""
         if held is None:
             yield f"this DNS name has no records yet: `failover sync {application}` creates them"
-        elif not name.steered and held.ttl != name.ttl:
-            keep = (
-                f": set `ttl: {held.ttl}s` to keep the current TTL"
-                if held.ttl == self._nearest_allowed_ttl(held.ttl)
-                else ""
+        elif not (name.steered or name.keeps_ttl) and held.ttl != name.ttl:
+            yield (
+                f"the record's TTL is {held.ttl} s, but the next change will set it to the policy's {name.ttl} s: "
+                "remove `ttl` to keep the current TTL"
             )
-            yield f"the record's TTL is {held.ttl} s, but the next change will set it to the policy's {name.ttl} s{keep}"
         if application:
             return
         if name.create_only:
@@ -352,7 +357,8 @@ class _Survey:
         if name.steered:
             line["steer"] = True if name.clusters else {"CLUSTER": "SET-IDENTIFIER"}
         else:
-            line |= {"type": name.record_type.value, "ttl": f"{name.ttl}s"}
+            # `type: A` would leave out an AAAA record that its owner adds later.
+            line |= {} if name.record_type is RecordType.A else {"type": name.record_type.value}
             line |= {"publish": "first"} if name.publish is Publish.FIRST else {}
         if 0 < len(name.clusters) < len(self._policy.fleet.clusters):
             line["clusters"] = [str(one) for one in name.clusters]

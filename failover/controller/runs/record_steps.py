@@ -37,14 +37,15 @@ from failover.execution.guards.harm_rules import may_harm
 from failover.execution.guards.owned_names import unmanaged_record_sets
 from failover.execution.guards.record_rules import needs_ready_replicas, waits_for_floor
 from failover.execution.guards.rules import refuse
-from failover.execution.runs.address_runs import records_sent_since
+from failover.execution.runs.address_runs import records_sent_since, zone_steps
 from failover.execution.runs.step_gate import ATTEMPTS_MAX, could_go_since
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
 from failover.model.changes import EffectResult, Intent, RecordsChange
 from failover.model.errors import TargetError
 from failover.model.fences import fence_text
 from failover.model.ids import Epoch, IntentId, RunId, StepId
-from failover.model.journal import EffectRecorded, Entry, Run, StepDone, StepFailed, fence_of
+from failover.model.ipv6_steps import is_ipv6_step, without_ipv6_steps
+from failover.model.journal import EffectRecorded, Entry, Run, StepDone, StepFailed, StepState, fence_of
 from failover.model.members import Fallback
 from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import RunKind
@@ -59,7 +60,7 @@ from failover.model.records import (
     ZoneChange,
     ZoneState,
 )
-from failover.model.steps import ChangeRecordsStep
+from failover.model.steps import ChangeRecordsStep, Step
 from failover.model.values import replace
 from failover.planner.records.suspended_values import concurrent, rebased
 
@@ -84,9 +85,35 @@ class RecordSteps:
         self._lags: dict[tuple[RunId, StepId], dict[str, float]] = {}
 
     async def round(self, run: Run, actions: Sequence[Attempt | ReadBack | Observe]) -> None:
-        """Carry out the first action only, since an application's changes to one zone are made one at a time."""
+        """An application's changes to one zone are made one at a time, A records first.
+
+        An AAAA record is sent while the name servers are still checked for the A record, which can take a minute.
+        """
+        first = next((action for action in actions if not is_ipv6_step(action.step.id)), None)
+        ipv6 = next((action for action in actions if is_ipv6_step(action.step.id)), None)
         with urgently():
-            await self._act(run, actions[0])
+            if first is not None:
+                await self._act(run, first)
+            if ipv6 is None or not (first is None or isinstance(first, Observe)):
+                return
+            if await self._may_follow(run, ipv6.step):
+                await self._act(run, ipv6)
+            else:
+                await self._context.ports.clock.sleep(PAUSE_S)
+
+    async def _may_follow(self, run: Run, step: Step) -> bool:
+        """Whether an IPv6 step may have its turn."""
+        assert isinstance(step, ChangeRecordsStep)
+        context = self._context
+        for other in without_ipv6_steps(zone_steps(run, step.zone, step.application)):
+            if run.steps[other.id].state is StepState.INTENDED:
+                return (
+                    False  # only the fence can tell whether that change landed, and this step writes the same
+                )
+        # A new process learns from the zone that the policy includes the AAAA record.
+        if step.zone in context.observed.served.states or step.zone not in context.ports.zones:
+            return True
+        return await context.observed.read_zone(context.policy, step.zone) is not None
 
     async def _act(self, run: Run, action: Attempt | ReadBack | Observe) -> None:
         step = action.step

@@ -8,6 +8,7 @@ from typing import assert_never
 
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import body_of
+from failover.execution.runs.address_runs import zone_steps
 from failover.model.changes import (
     CronJobChange,
     DatabaseChange,
@@ -33,9 +34,12 @@ from failover.model.errors import (
     Throttled,
     Unavailable,
 )
-from failover.model.ids import ClusterName, ZoneName
+from failover.model.ids import ClusterName, RunId, ZoneName
+from failover.model.journal import Run
 from failover.model.objects import ObjectAction, ObjectState
 from failover.model.permit import Permit
+from failover.model.records import ZoneChange
+from failover.model.steps import ChangeRecordsStep
 from failover.model.values import value_type
 
 
@@ -68,7 +72,7 @@ async def send(context: Context, intent: Intent, permit: Permit) -> Effect:
             case ObjectChange():
                 return await _send_object(context, permit, change)
             case RecordsChange():
-                return await _send_records(context, permit, change)
+                return await _send_records(context, permit, change, intent.run)
             case DatabaseChange():
                 return await _send_role(context, permit, change)
             case RestartChange():
@@ -138,14 +142,28 @@ async def _send_step_job(context: Context, permit: Permit, change: StepJobChange
     return Effect(result=EffectResult.APPLIED, after=f"Job {change.template.namespace}/{change.name} created")
 
 
-async def _send_records(context: Context, permit: Permit, change: RecordsChange) -> Effect:
+def _refused_other_family(run: Run | None, change: ZoneChange) -> bool:
+    """Whether the zone has refused this run's AAAA records and now takes A records, or the reverse. Its refusal then stands."""
+    if run is None:
+        return False
+    accepted = {item.after.record_type for item in change.changes}
+    return any(
+        isinstance(step, ChangeRecordsStep)
+        and run.steps[step.id].result is EffectResult.REJECTED
+        and accepted.isdisjoint(item.after.record_type for item in step.changes)
+        for step in zone_steps(run, change.zone, change.application)
+    )
+
+
+async def _send_records(context: Context, permit: Permit, change: RecordsChange, run: RunId) -> Effect:
     if (zone := context.ports.zones.get(ZoneName(change.target))) is None:
         return _no_connection(change.target)
     context.changes.note(change.target, context.now().mono)
     refusals, application = context.observed.zone_health.refusals, change.change.application
     try:
         await zone.change(permit, change.change)
-        refusals.note_accepted(change.target, application)
+        if not _refused_other_family(context.runs.get(run), change.change):
+            refusals.note_accepted(change.target, application)
     except (Rejected, NotFound, LocalFault) as error:
         refusals.note_refused(change.target, application, str(error), context.now().wall)
         raise

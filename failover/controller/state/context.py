@@ -87,7 +87,7 @@ class Context:
 
     ports: Ports
     policy: Policy
-    """The policy as written, completed with what was deployed and what its selectors find."""
+    """The policy as written, completed with what was deployed, what its zones serve and what its selectors find."""
     health: HealthState
     judgement: Judgement
     observed: ObservedFleet
@@ -161,6 +161,7 @@ class Context:
     _history: RunHistory | None = None
     _versions: tuple[object, OtherVersions] = (None, {})
     _written: Policy | None = None
+    _released: Policy | None = None
     _deployed: Policy | None = None
     _selection: SelectedWorkloads = field(default_factory=SelectedWorkloads)
     _people_text: str = ""
@@ -171,7 +172,7 @@ class Context:
         self.services = Services(self)
         self.step_templates = StepTemplates(self.ports, self.observed)
         self.backup_reports = BackupReports(self.ports, self.observed)
-        self.observed.on_inventory = self.note_demand
+        self.observed.on_inventory, self.observed.on_records = self.note_demand, self._follow_records
         self.observed.select, self.observed.selected_with = self.select_workloads, self._selected_with
         self.observed.once_cron_jobs = lambda name: self.releases.once_cron_jobs(
             name, self.ledger.owned.get(name, ())
@@ -203,10 +204,15 @@ class Context:
     def use_policy(self, policy: Policy | None = None) -> None:
         """Activates `policy`, completed with the deployed manifests. Without an argument, completes the last policy again."""
         self._written = policy or self._written or self.policy
-        self._deployed = with_releases(self._written, self.releases.effective_releases(self.deploying()))
+        self._released = with_releases(self._written, self.releases.effective_releases(self.deploying()))
+        self._deployed = self.observed.served.complete(self._released)
         found = self._selected_with({}) or self._deployed
         if policy is not None or found != self.policy:
             self.policy = found
+
+    def _follow_records(self) -> None:
+        if self._released and self.observed.served.complete(self._released) != self._deployed:
+            self.use_policy()
 
     def select_workloads(self) -> Policy | None:
         """Resolves the selectors again, and returns the active policy. None if it has no selectors."""

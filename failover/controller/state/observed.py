@@ -15,6 +15,7 @@ from failover.controller.state.fallbacks import Fallbacks
 from failover.controller.state.former_clusters import FormerClusters
 from failover.controller.state.own_writes import OwnWrites
 from failover.controller.state.selection import read_listings
+from failover.controller.state.served_zones import ServedZones
 from failover.controller.state.withheld import WithheldRecords
 from failover.controller.state.workload_lists import WorkloadLists
 from failover.controller.state.zone_health import ZoneHealth
@@ -32,6 +33,7 @@ from failover.model.ports import Followable, InventoryFreshness
 from failover.model.reasons import if_rebuilt
 from failover.model.rechecks import WatchSign
 from failover.model.records import OwnedName, ServerAnswer, ZoneState
+from failover.model.served_records import with_possible_ipv6
 from failover.model.values import replace, value_type
 from failover.policy.selection import FleetListings
 from failover.probes.cluster_state import nodes_result, read_error_result, workloads_result
@@ -102,6 +104,7 @@ class ObservedFleet:
         self.read_at: dict[ClusterName, float] = {}
         """When this process began its latest complete read of each cluster (monotonic seconds)."""
         self.zones: dict[ZoneName, ZoneState] = {}
+        self.served = ServedZones()
         self._folded: dict[ClusterName, tuple[ClusterInventory, ClusterInventory]] = {}
         """By cluster: the inventory updated with newer workload states, and the original that its node counts come from."""
         self.inventory_errors: dict[ClusterName, str] = {}
@@ -137,6 +140,8 @@ class ObservedFleet:
         self.select: Callable[[], Policy | None] = lambda: None
         """Resolves the active policy's selectors by the inventories, and returns that policy."""
         self.on_identity_mismatch: Callable[[ClusterName, str], None] = lambda cluster, sentence: None
+        self.on_records: Callable[[], None] = lambda: None
+        """Completes the active policy with `served`. Called before `on_zone`."""
         self.on_zone: Callable[[], None] = lambda: None
         self.on_server: Callable[[ZoneName, ServerAnswer], None] = lambda zone, answer: None
         self.owned_names: Callable[[], Iterable[OwnedName]] = frozenset
@@ -338,10 +343,10 @@ class ObservedFleet:
                 )
 
     async def _watch_zone(self, policy: Policy, name: ZoneName) -> None:
-        interval, (names, _) = policy.fleet.timing.inventory_interval_s, zone_names(policy.publishers, name)
-        failures = 0
+        interval, failures = policy.fleet.timing.inventory_interval_s, 0
         while True:
             failures = 0 if await self.read_zone(policy, name) else failures + 1
+            names, _ = zone_names(self.served.complete(policy).publishers, name)
             for answer in await self.zone_health.ask_servers(name, self.zones.get(name)):
                 self.on_server(name, answer)
             if (state := self.zones.get(name)) is not None:
@@ -371,7 +376,7 @@ class ObservedFleet:
             self.refused_zones.add(name)
             self.zones.pop(name, None)
             return None
-        names, applications = zone_names(policy.publishers, name)
+        names, applications = zone_names(with_possible_ipv6(policy).publishers, name)
         listed = {(absolute_name(one), kind) for one, kind in names}
         names += sorted({(one, kind) for at, _, one, kind in self.owned_names() if at == name} - listed)
         try:
@@ -392,6 +397,8 @@ class ObservedFleet:
         known = self.zones.get(name)
         if known is None or known.read_mono <= state.read_mono:  # two readings may end in the other order
             self.zones[name] = state
+            self.served.note(state)
+            self.on_records()
             self.on_zone()
         return state
 

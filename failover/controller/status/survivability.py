@@ -112,6 +112,8 @@ def _rto_row(allowance: Allowance, found: Survivability) -> dict[str, Any]:
         f"{'it would not recover fully from' if answer is ForecastAnswer.NO else 'it needs a person after'} the loss of {loss}. "
         f"The automatic parts alone take {least_s:g} s"
     )
+    if "remedy" in allowance:
+        sentence += f". {allowance['remedy']}"
     holds = allowance["holds"] and answer is not ForecastAnswer.NO
     return {**allowance, "needed_s": None, "least_s": least_s, "holds": holds, "sentence": sentence}
 

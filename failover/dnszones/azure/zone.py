@@ -32,6 +32,7 @@ from failover.model.malformed import why_malformed
 from failover.model.permit import Permit
 from failover.model.policy import Policy
 from failover.model.records import WIRE_TYPES, Quota, RecordType, ZoneChange
+from failover.model.served_records import with_possible_ipv6
 from failover.model.text import join_abbreviated
 from failover.model.zones import Zone
 
@@ -59,7 +60,7 @@ class AzureZone(RereadingZone):
         super().follow(policy)
         self._applications = {
             (one.name, one.record_type.value): application.name
-            for application in policy.applications
+            for application in with_possible_ipv6(policy).applications
             for one in application.dns
             if one.zone == self.name
         }

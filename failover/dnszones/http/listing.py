@@ -21,6 +21,7 @@ from failover.dnszones.steering.routing_records import HealthCheckIds, RoutingRe
 from failover.dnszones.steering.steered_sets import Steering, endpoints_of, steered_set, steerings_of
 from failover.model.policy import Policy
 from failover.model.records import WIRE_TYPES, RecordSet, RecordType
+from failover.model.served_records import with_possible_ipv6
 from failover.model.zones import DNSName
 
 Listed = Mapping[RecordKey, ProviderRecords]
@@ -94,7 +95,8 @@ class ListedNames:
 
     @classmethod
     def of(cls, policy: Policy, zone: str) -> ListedNames:
-        names = (name for application in policy.applications for name in application.dns if name.zone == zone)
+        applications = with_possible_ipv6(policy).applications
+        names = (name for application in applications for name in application.dns if name.zone == zone)
         return cls(
             others=Steering(zone=zone, endpoints=endpoints_of(policy)),
             names={(name.name, name.record_type.value): name for name in names},

@@ -19,6 +19,7 @@ from failover.execution.runs.step_gate import stops_a_writer
 from failover.model.checks import CheckFinding
 from failover.model.database_steps import DatabaseStep
 from failover.model.ids import ApplicationName, ClusterName
+from failover.model.ipv6_steps import shared_needs
 from failover.model.journal import Run
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import TrafficOrder
@@ -79,7 +80,9 @@ def _checks_before_dns(run: Run, step: ChangeRecordsStep, values: Values) -> Ite
     stops = [one for one in begun if stops_a_writer(one)]
     if (
         any(name in move.beside for move in moves)
-        or any(isinstance(one, ChangeRecordsStep) and one.needs == step.needs for one in begun)
+        or any(
+            isinstance(one, ChangeRecordsStep) and shared_needs(one) == shared_needs(step) for one in begun
+        )
         or not all(
             _follows_ready_replicas(run, one, name) for one in stops
         )  # it serves only beside its writer

@@ -17,6 +17,7 @@ from failover.model.databases import Database, part_name
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.endpoints import endpoint_values, name_values
 from failover.model.ids import ClusterName, Subject, ZoneName
+from failover.model.ipv6_steps import follows_ipv4
 from failover.model.journal import Run
 from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import Plan, RunKind
@@ -27,6 +28,7 @@ from failover.model.step_ledger import NO_STEPS, StepLedger, owed_sentence, skip
 from failover.model.steps import ChangeRecordsStep
 from failover.model.suspensions import AddressReason
 from failover.model.team_steps import TeamStep
+from failover.model.values import replace
 from failover.model.verdict import VerdictKind
 from failover.model.volumes import old_data_sentence
 from failover.model.zones import DNSName, Publish
@@ -159,6 +161,7 @@ def _capacity_refusals(
     )
     names = situation.readiness.clients.names if situation.readiness.clients else {}
     held = {(name.zone, one.key): one for name, one in names.items()}
+    own_types = {item.after.record_type for item in change.changes}
     others = [
         (
             step.zone,
@@ -172,11 +175,46 @@ def _capacity_refusals(
             ),
         )
         for step in steps
-        if step.zone != change.zone
         for item in step.changes
+        if step.zone != change.zone or _is_other_family(item.after.record_type, own_types)
     ]
     changes = [*others, *((change.zone, item) for item in change.changes)]
+    situation = _without_staying_ipv6(application, plan, changes, situation)
     yield from capacity_floor_refusal(rules, plan, situation, without=without, changes=changes)
+
+
+def _without_staying_ipv6(
+    application: Application,
+    plan: Plan,
+    changes: Iterable[tuple[ZoneName, RecordChange]],
+    situation: GuardContext,
+) -> GuardContext:
+    """Leaves out the AAAA records that the plan cannot move off its sources, so that they never hold up the A records.
+
+    The other records then count as having all clients, which asks more of the remaining clusters, and not less.
+    """
+    clients = situation.readiness.clients
+    if clients is None or plan.run_kind is RunKind.FAILBACK:
+        return situation
+    changed = {(zone, item.after.key) for zone, item in changes}
+    at_sources = {
+        value for source in plan.sources for value in clients.values.get((RecordType.AAAA, source), ())
+    }
+    names = {
+        name: held
+        for name, held in clients.names.items()
+        if not follows_ipv4(application, name)
+        or (name.zone, held.key) in changed
+        or at_sources.isdisjoint(held.answered)
+    }
+    if len(names) == len(clients.names):
+        return situation
+    return replace(situation, readiness=replace(situation.readiness, clients=replace(clients, names=names)))
+
+
+def _is_other_family(kind: RecordType, own_types: set[RecordType]) -> bool:
+    """A and AAAA records change in separate steps, and the floor counts the result of both."""
+    return kind in (RecordType.A, RecordType.AAAA) and kind not in own_types
 
 
 def _fence_refusals(change: ZoneChange, intent: Intent, situation: GuardContext) -> Iterator[Refusal]:

@@ -275,7 +275,7 @@ class RunHistory:
             (run.opened_at, name) for run in self.runs if is_return_at_once(run) for name in run.applications
         ]
         applications = self.policy.applications if returns else ()
-        ttls = {one.name: max(name.ttl for name in one.dns) for one in applications if one.dns}
+        ttls = {one.name: max(name.cached_s for name in one.dns) for one in applications if one.dns}
         return {name: at + timedelta(seconds=ttls.get(name, 0)) for at, name in sorted(returns)}
 
     @cached_property

@@ -20,6 +20,7 @@ from failover.execution.runs.team_step_gate import (
 )
 from failover.model.database_steps import DatabaseAction, DatabaseStep, WaitServedStep
 from failover.model.ids import ApplicationName, ClusterName, StepId
+from failover.model.ipv6_steps import shared_needs
 from failover.model.journal import AUTOMATION, Run, RunState, StepProgress, StepState
 from failover.model.objects import ObjectAction, object_of
 from failover.model.plan import Plan, RunKind
@@ -339,7 +340,7 @@ def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
         or (run.steps[step.id].state is StepState.DONE and run.steps[step.id].attempts)
     }
     siblings = {
-        (step.application, step.needs)
+        (step.application, shared_needs(step))
         for step in run.plan.steps
         if isinstance(step, ChangeRecordsStep) and step.id in begun and not is_superseded(run)
     }
@@ -364,7 +365,7 @@ def _steps_to_safe_point(run: Run) -> frozenset[StepId]:
         step.id
         for step in run.plan.steps
         if step.id in finishing
-        or (isinstance(step, ChangeRecordsStep) and (step.application, step.needs) in siblings)
+        or (isinstance(step, ChangeRecordsStep) and (step.application, shared_needs(step)) in siblings)
     )
 
 

@@ -60,7 +60,7 @@ def plan_relocation(
 
     After a loss, blocked changes are held back with a reason and the rest proceed: scaling does not need DNS, DNS changes need
     no API server, and nothing waits for a single writer. A drain moves everything or nothing, except for a workload that
-    stays with its data.
+    stays with its data, and for replicas that an unchangeable AAAA record needs.
     """
     moves = tuple(move_of(fleet, case, placed, targets) for case in cases)
     writers = _single_writer_refusal(fleet, application, moves)
@@ -96,8 +96,11 @@ def plan_relocation(
         sheds=sheds,
         placed_elsewhere=elsewhere,
     )
-    only_data_stays = bool(held_back) and all(refusal.code in KEEP_DATA for refusal in held_back)
-    goes_on = only_data_stays and not (fleet.unplanned or stays_whole)
+    of_ipv6 = dict(traffic.ipv6_stays)
+    only_part_stays = bool(held_back) and all(
+        refusal.code in KEEP_DATA or refusal in of_ipv6 for refusal in held_back
+    )
+    goes_on = only_part_stays and not (fleet.unplanned or stays_whole)
     steps = () if held_back and (holds or not (fleet.unplanned or goes_on)) else order.steps()
     new_nodes = [placed.on_new_nodes.get(case.key, {}) for case in cases]
     left_out = held_back[0] if held_back and not (steps or goes_on) else None

@@ -92,7 +92,12 @@ class StepOrder:
 
     def notes(self) -> list[str]:
         """Sentences about replicas that a drain leaves running."""
-        return [
+        for_ipv6 = [
+            f"the replicas in {source} keep running, because an AAAA record still sends clients there"
+            for source in sorted(self.fleet.sources)
+            if self.is_drain and self._stays_for_ipv6(source)
+        ]
+        return for_ipv6 + [
             f"workload {move.workload.ref} keeps running in {source}, because it answers that "
             "cluster's health probe: otherwise the cluster would look down"
             for move in self.moves
@@ -102,6 +107,9 @@ class StepOrder:
             and (source, move.workload.ref) in self.fleet.behind_probe
             and not (move.single and move.additions)
         ]
+
+    def _stays_for_ipv6(self, source: ClusterName) -> bool:
+        return any(source in clusters for _, clusters in self.traffic.ipv6_stays)
 
     def _stays_for_probe(self, move: Move, source: ClusterName) -> bool:
         """Whether the workload, or one that it stays together with, answers the source's own probe."""
@@ -384,7 +392,9 @@ class StepOrder:
 
         With `--keep-running` the run ends after that wait, so that a later drain may stop them at once.
         """
-        waits: list[Step] = [self.build.wait_for_old_ttl(records, needs=ready)] if records else []
+        waits: list[Step] = (
+            [self.build.wait_for_old_ttl(records, needs=ready, names=self.application.dns)] if records else []
+        )
         if self.fleet.request.keep_running:
             return waits
         drained = (
@@ -392,7 +402,7 @@ class StepOrder:
             for move in self.moves
             if not (move.single and move.additions)
             for row in self._stops(move, "the cluster is drained: its replicas run elsewhere")
-            if not self._stays_for_probe(move, row.cluster)
+            if not (self._stays_for_probe(move, row.cluster) or self._stays_for_ipv6(row.cluster))
         )
         return [*waits, *self.build.release(drained, ids(waits) or ready)]
 

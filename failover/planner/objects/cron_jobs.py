@@ -16,6 +16,7 @@ from failover.model.cron_jobs import (
 )
 from failover.model.database_steps import AwaitedMemberState, WaitDatabaseStep
 from failover.model.ids import ApplicationName, ClusterName, StepId
+from failover.model.ipv6_steps import without_ipv6_steps
 from failover.model.objects import ObjectRef, Release
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.policy import Application, Mode
@@ -325,7 +326,7 @@ def _id(word: str, cluster: ClusterName, ref: ObjectRef) -> StepId:
 
 def _move_prerequisites(fleet: FleetView, part: ApplicationSteps, home: ClusterName) -> tuple[StepId, ...]:
     """Returns the steps that the CronJob's move waits for: readiness in the new cluster or, after a loss, the first DNS change."""
-    records = [one for one in part.steps if isinstance(one, ChangeRecordsStep)]
+    records = [one for one in without_ipv6_steps(part.steps) if isinstance(one, ChangeRecordsStep)]
     if fleet.unplanned and records:
         return ids(records[:1])
     releases = {one.id for one in part.steps if isinstance(one, ScaleStep) and one.phase is Phase.RELEASE}

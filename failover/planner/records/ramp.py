@@ -6,9 +6,11 @@ comes nearest, and reports the resulting share. `home` values are the record val
 
 from collections.abc import Collection
 from fractions import Fraction
+from itertools import filterfalse
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ClusterName, StepId, ZoneName
+from failover.model.ipv6_steps import follows_ipv4, is_ipv6_step, without_ipv6_steps
 from failover.model.owned_names import not_adopted_refusal
 from failover.model.plan import RunKind
 from failover.model.policy import Application
@@ -27,6 +29,7 @@ from failover.planner.records.record_changes import (
     foreign_record_refusal,
     is_managed,
     is_steered_by_weight,
+    may_serve_apart,
     points_outside_fleet,
     publishes_one,
     record_set,
@@ -45,7 +48,7 @@ from failover.planner.records.record_weights import (
 )
 from failover.planner.records.suspended_values import with_values_of
 from failover.planner.records.weight_edits import scaled_weight, with_weights
-from failover.planner.steps.builder import Builder
+from failover.planner.steps.builder import Builder, ids
 
 
 @value_type
@@ -84,8 +87,8 @@ def plan_ramp(
     """Plans the stages that bring the application's DNS names to their desired values.
 
     `duties` says which clusters should get clients, and `may_leave` limits which may be removed from DNS (see
-    `desired_values`). If one DNS name cannot be changed, a failback is refused. Other plans change the rest and report that
-    name.
+    `desired_values`). If one DNS name cannot be changed, a failback is refused, unless it is an AAAA record whose clients stay
+    served. Other plans change the rest and report that name.
     """
     if may_leave is not None and application.beside is not None:
         may_leave = {
@@ -94,18 +97,18 @@ def plan_ramp(
         }
     ways: list[_RecordRamp] = []
     notes: list[str] = []
-    held_back: list[Refusal] = []
+    held_back: dict[DNSName, Refusal] = {}
     for name in application.dns:
         what, concerned = name.label, fleet.sources.intersection(name.clusters)
         if name.zone not in fleet.zones:
             if (note := unreadable_zone_note(fleet, application, name)) is not None:
                 notes.append(note)
             elif concerned or not fleet.sources:
-                held_back.append(zone_unreadable(application.name, name.zone))
+                held_back[name] = zone_unreadable(application.name, name.zone)
             continue
         if refusal := unwritable_refusal(fleet, application.name, name):
             if concerned and _changed_by_run(fleet, name):
-                held_back.append(refusal)
+                held_back[name] = refusal
             else:
                 notes.append(refusal.sentence)
             continue
@@ -129,13 +132,13 @@ def plan_ramp(
             if fleet.sources and changed and moved.isdisjoint({*fleet.sources, *(may_leave or ())}):
                 notes.append(refusal.sentence)
             else:
-                held_back.append(refusal)
+                held_back[name] = refusal
         elif (
             way.stages
             and (refusal := foreign_record_refusal(fleet, application, name))
             and not fleet.overridden(refusal)
         ):
-            held_back.append(refusal)
+            held_back[name] = refusal
         elif way.stages:
             ways.append(_with_former_ttl(fleet, application, way))
             if publishes_one(name) and len(application.failback_steps) > 1 and fleet.sources:
@@ -143,14 +146,15 @@ def plan_ramp(
                     f"DNS name {what} points to only one cluster at a time, so its traffic "
                     "fails back in one step rather than gradually"
                 )
-    if held_back and fleet.sources:
-        return Ramp(refusal=held_back[0])
+    for name, refusal in held_back.items():
+        if fleet.sources and not (follows_ipv4(application, name) and may_serve_apart(fleet, application)):
+            return Ramp(refusal=refusal)
     net = tuple((way.name.zone, RecordChange(before=way.held, after=way.stages[-1])) for way in ways)
     return Ramp(
         stages=_merge_stages(fleet, application, ways),
         net=net,
         notes=tuple(notes),
-        held_back=tuple(dict.fromkeys(held_back)),
+        held_back=tuple(dict.fromkeys(held_back.values())),
     )
 
 
@@ -201,6 +205,9 @@ def _with_former_ttl(fleet: FleetView, application: Application, way: _RecordRam
     )
     if fleet.request.run_kind is not RunKind.FAILBACK or others_away or not 0 < ttl <= TTL_MAX_S:
         return way
+    written = next((record for record in fleet.snapshot.written if record.key == goal.key), None)
+    if written is not None and way.held is not None and way.held.ttl != written.ttl:
+        return way  # its owner has chosen another TTL since
     return replace(way, stages=tuple(replace(one, ttl=ttl) if one == goal else one for one in way.stages))
 
 
@@ -305,7 +312,10 @@ def reduced_weight_values(fleet: FleetView, name: DNSName, held: RecordSet | Non
 def ramp_steps(
     fleet: FleetView, build: Builder, ramp: Ramp, needs: tuple[StepId, ...], *, then_shrinks: bool
 ) -> list[Step]:
-    """Each stage, and the wait for its old TTL. The last stage is awaited only if replicas are removed afterwards."""
+    """Each stage, and the wait for its old TTL. The last stage is awaited only if replicas are removed afterwards.
+
+    A stage waits for the earlier A records only, so an AAAA record that is refused holds up nothing but that removal.
+    """
     steps: list[Step] = []
     for stage in ramp.stages:
         last = stage is ramp.stages[-1]
@@ -324,12 +334,19 @@ def ramp_steps(
             )
         ]
         steps += changes
-        if then_shrinks or not last:
-            reason = "the old TTL of {ttl:g} s before the " + (
-                "replacement replicas are removed" if last else "next stage"
-            )
-            steps.append(build.wait_for_old_ttl(changes, then_shrinks=last, reason=reason))
-            needs = (steps[-1].id,)
+        ipv6 = [step for step in steps if is_ipv6_step(step.id)]
+        if not last:
+            reason = "the old TTL of {ttl:g} s before the next stage"
+            awaited = without_ipv6_steps(changes)
+            # If only AAAA records change in this stage, it ends when their TTL would, whatever becomes of them.
+            wait = build.wait_for_old_ttl(awaited or changes, then_shrinks=False, reason=reason)
+            steps.append(wait if awaited else replace(wait, needs=tuple(filterfalse(is_ipv6_step, needs))))
+            needs = (wait.id, *ids(ipv6))
+        elif then_shrinks:
+            reason = "the old TTL of {ttl:g} s before the replacement replicas are removed"
+            earlier_ipv6 = [step for step in ipv6 if step not in changes]
+            names = fleet.policy.application(build.application).dns
+            steps.append(build.wait_for_old_ttl([*earlier_ipv6, *changes], names=names, reason=reason))
     return steps
 
 

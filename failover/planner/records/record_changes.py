@@ -5,6 +5,7 @@ from functools import partial
 
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ApplicationName, ClusterName, ZoneName
+from failover.model.ipv6_steps import follows_ipv4
 from failover.model.members import BaselineWeight
 from failover.model.owned_names import not_adopted_refusal, why_unwritable
 from failover.model.plan import RunKind
@@ -25,6 +26,7 @@ from failover.planner.records.record_weights import shares_sentence, with_source
 class Traffic:
     """Record changes of one application by zone. `served`: those of the new values that lead to a serving cluster.
     `refusal`: why none of its traffic can move. `held_back`: why some names wait while others change.
+    `ipv6_stays`: those of `held_back` that concern AAAA records, with the clusters that these records go on naming.
     """
 
     changes: tuple[tuple[ZoneName, RecordChange], ...] = ()
@@ -32,6 +34,7 @@ class Traffic:
     notes: tuple[str, ...] = ()
     refusal: Refusal | None = None
     held_back: tuple[Refusal, ...] = ()
+    ipv6_stays: tuple[tuple[Refusal, frozenset[ClusterName]], ...] = ()
 
 
 def plan_traffic(
@@ -47,33 +50,33 @@ def plan_traffic(
     set. `carry(clusters)`: whether these clusters can serve all clients without a standby cluster.
 
     Each DNS name is planned separately. One whose zone cannot be read, or that would lose its last serving cluster, keeps its
-    values, and the plan says so. A drain changes all DNS names or none (I13).
+    values, and the plan says so. A drain changes all DNS names or none (I13), except that it may leave AAAA records.
     """
     serves = partial(_keeps_serving, fleet, application, takes_traffic)
     may_join = partial(_may_join, fleet, takes_traffic)
     changes: list[tuple[ZoneName, RecordChange]] = []
     served: set[str] = set()
     notes: dict[str, None] = {}
-    stuck: dict[Refusal, None] = {}
+    stuck: dict[Refusal, DNSName] = {}
     for name in application.dns:
         if fleet.sources.intersection(name.clusters) and (
             refusal := foreign_record_refusal(fleet, application, name)
         ):
             if fleet.request.run_kind is RunKind.DRAIN and not fleet.overridden(refusal):
-                stuck[refusal] = None
+                stuck[refusal] = name
                 continue
             notes[refusal.sentence] = None
         if not added & set(name.clusters) and not _publishes_source(fleet, name):
             continue  # it sends no client to a source; other differences are drift, which a repair handles
         if name.zone not in fleet.zones:
             if (note := unreadable_zone_note(fleet, application, name)) is None:
-                stuck[zone_unreadable(application.name, name.zone)] = None
+                stuck.setdefault(zone_unreadable(application.name, name.zone), name)
             else:
                 notes[note] = None
             continue
         if refusal := unwritable_refusal(fleet, application.name, name):
             if fleet.sources.intersection(name.clusters):
-                stuck[refusal] = None
+                stuck[refusal] = name
             continue
         before = current_set(fleet, name)
         for value in foreign_values(fleet, name, before):
@@ -84,18 +87,28 @@ def plan_traffic(
         if after is None:
             continue
         if not is_managed(fleet, application.name, name):
-            stuck[not_adopted_refusal(application.name, name.zone, (name.label,))] = None
+            stuck[not_adopted_refusal(application.name, name.zone, (name.label,))] = name
             continue
         had = values_of(name, before)
         answering = _answering_values(fleet, name, had, after, serves, takes_traffic)
         if not answering and values_of(name, after) != had and not _falls_to_foreign(fleet, after):
-            stuck[_refuse_no_serving_cluster(application.name, name, before, values_of(name, after))] = None
+            stuck[_refuse_no_serving_cluster(application.name, name, before, values_of(name, after))] = name
             continue
         served |= answering
         changes.append((name.zone, RecordChange(before=before, after=after)))
         if after.steered:
             notes[shares_sentence(fleet, application, after)] = None
-    if stuck and (not changes or not fleet.unplanned):
+    ipv6_stays = tuple(
+        (refusal, frozenset(clusters_behind(fleet, name) or name.clusters))
+        for refusal, name in stuck.items()
+        if follows_ipv4(application, name) and name.zone in fleet.zones
+    )
+    drains_ipv4 = (
+        fleet.request.run_kind is RunKind.DRAIN
+        and len(ipv6_stays) == len(stuck)
+        and may_serve_apart(fleet, application)
+    )
+    if stuck and (not changes or not (fleet.unplanned or drains_ipv4)):
         first, *others = stuck
         return Traffic(notes=(*notes, *(one.sentence for one in others)), refusal=first)
     return Traffic(
@@ -103,7 +116,20 @@ def plan_traffic(
         served=frozenset(served),
         notes=(*notes, *(refusal.sentence for refusal in stuck)),
         held_back=tuple(stuck),
+        ipv6_stays=ipv6_stays,
     )
+
+
+def may_serve_apart(fleet: FleetView, application: Application) -> bool:
+    """Whether the clients of an AAAA record that stays behind are still served after a planned move of the others.
+
+    They are not if the move stops a single writer, changes a database's writer, or runs the application's own steps.
+    """
+    has_single_writer = any(
+        workload.has_single_writer(by_volume=workload.ref in fleet.with_single_volume)
+        for workload in application.workloads
+    )
+    return not (has_single_writer or application.beside or application.steps_in(None))
 
 
 def _keeps_serving(

@@ -289,7 +289,9 @@ def _desired_record_set(
     if written is not None and is_steered_by_weight(name, written):
         return desired_record_set(as_written, application, name, written, duties_of(fleet, application))
     values = desired_values(as_written, name, duties_of(fleet, application))
-    return written if values == values_of(name, written) else record_set(name, values)
+    if values == values_of(name, written):
+        return written
+    return record_set(name if written is None else replace(name, ttl=written.ttl), values)
 
 
 def _last_written(fleet: FleetView, application: Application, name: DNSName) -> RecordSet | None:
@@ -317,9 +319,11 @@ def _last_written(fleet: FleetView, application: Application, name: DNSName) -> 
             ),
             None,
         )
+    held = current_set(fleet, name)
     if written is None:
-        held = current_set(fleet, name)
         return replace(held, ttl=name.ttl) if held is not None else None
+    if held is None and name.keeps_ttl:  # somebody deleted the record, and it returns as it was
+        return written
     return replace(written, ttl=name.ttl)
 
 

@@ -7,6 +7,7 @@ that two plans name the same effect by the same id. A single writer is a workloa
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import field
+from functools import partial
 
 from failover.model.autoscaler_names import autoscaler_text, limit_fields
 from failover.model.codec import digest
@@ -14,9 +15,10 @@ from failover.model.dns_batches import split_changes
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName, ClusterName, StepId, ZoneName
 from failover.model.inventory import Autoscaler, WorkloadState
+from failover.model.ipv6_steps import IPV6_SUFFIX, follows_ipv4, is_ipv6_step
 from failover.model.plan import ApplicationPlan, Shed
 from failover.model.policy import WorkloadRef
-from failover.model.records import CAPABILITIES, RecordChange
+from failover.model.records import CAPABILITIES, RecordChange, RecordType
 from failover.model.steps import (
     ChangeRecordsStep,
     Phase,
@@ -28,6 +30,7 @@ from failover.model.steps import (
     WaitStep,
 )
 from failover.model.values import replace, value_type
+from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
 
 WAIT_MARGIN_S = 5.0
@@ -263,18 +266,48 @@ class Builder:
         adopt: bool = False,
     ) -> tuple[ChangeRecordsStep, ...]:
         """Changes one zone's records in a single atomic step if the provider allows that size, or else in several steps, removals
-        last.
+        last. AAAA records get steps of their own, which the A records' steps do not wait for (see `ipv6_steps.py`).
+
+        `needs` may name earlier IPv6 steps. Only the IPv6 steps wait for those.
         """
+        ipv6 = tuple(change for change in changes if self._follows_ipv4(fleet, change))
+        others = tuple(change for change in changes if change not in ipv6)
+        needs = tuple(needs)
+        without_ipv6 = tuple(needed for needed in needs if not is_ipv6_step(needed))
+        parts = partial(self._parts, fleet, zone, traffic_percent=traffic_percent, reason=reason, adopt=adopt)
+        return (
+            *(parts(others, without_ipv6, "") if others or not ipv6 else ()),
+            *(parts(ipv6, needs, IPV6_SUFFIX) if ipv6 else ()),
+        )
+
+    def _follows_ipv4(self, fleet: FleetView, change: RecordChange) -> bool:
+        if change.after.record_type is not RecordType.AAAA:
+            return False
+        application = fleet.policy.application(self.application)
+        own = (name for name in application.dns if absolute_name(name.name) == change.after.name)
+        return any(follows_ipv4(application, name) for name in own)
+
+    def _parts(
+        self,
+        fleet: FleetView,
+        zone: ZoneName,
+        changes: tuple[RecordChange, ...],
+        needs: tuple[StepId, ...],
+        id_suffix: str,
+        *,
+        traffic_percent: int | None,
+        reason: str,
+        adopt: bool,
+    ) -> tuple[ChangeRecordsStep, ...]:
         entry = fleet.policy.zone(zone)
         parts = split_changes(changes, CAPABILITIES[entry.provider], absolute_name(entry.apex))
         steps: list[ChangeRecordsStep] = []
         for number, part in enumerate(parts, start=1):
             counted = f" (part {number} of {len(parts)}: too large for one atomic change)"
+            content = _short_digest([change.after for change in part])
             steps.append(
                 ChangeRecordsStep(
-                    id=StepId(
-                        f"records:{self.application}:{zone}:{_short_digest([change.after for change in part])}"
-                    ),
+                    id=StepId(f"records:{self.application}:{zone}:{content}{id_suffix}"),
                     application=self.application,
                     phase=Phase.DNS_CHANGE,
                     zone=zone,
@@ -306,14 +339,17 @@ class Builder:
         *,
         needs: Iterable[StepId] = (),
         then_shrinks: bool = True,
+        names: Iterable[DNSName] = (),
         reason: str = TTL_WAIT_REASON,
     ) -> WaitStep:
         """Wait, after `steps` and `needs`, until no resolver holds an answer that the DNS changes among `steps` replaced (I15).
 
         `then_shrinks`: replicas stop afterwards, so a margin is added. `reason` may use `{ttl}` and `{margin}`.
+        `names`: the application's. If the TTL of one was lowered just now, the wait lasts for the earlier one.
         """
         changes = (change for step in steps if isinstance(step, ChangeRecordsStep) for change in step.changes)
         ttl_s = max((change.before.ttl for change in changes if change.before is not None), default=0)
+        ttl_s = max([ttl_s, *(name.fading_ttl for name in names)])
         margin_s = WAIT_MARGIN_S if then_shrinks else 0.0
         return self.wait(
             ttl_s + margin_s, needs=(*ids(steps), *needs), reason=reason.format(ttl=ttl_s, margin=margin_s)

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from failover.model.database_steps import AwaitedMemberState, DatabaseStep, RestartStep, WaitDatabaseStep
 from failover.model.ids import ClusterName, StepId
+from failover.model.ipv6_steps import without_ipv6_steps
 from failover.model.plan import RunKind
 from failover.model.policy import Application, TrafficOrder
 from failover.model.reasons import STEPS_FIRST, Refusal
@@ -164,7 +165,9 @@ def _tied(
         *ids(step for step in early if isinstance(step, ProveGoneStep | TeamStep) or waits_for_pods),
         *ids(steady),
     )
-    records = ids(step for step in tied if isinstance(step, ChangeRecordsStep))
+    # After a loss the source serves nobody, so a refused AAAA record must not hold up the steps.
+    awaited = without_ipv6_steps(tied) if fleet.unplanned else tied
+    records = ids(step for step in awaited if isinstance(step, ChangeRecordsStep))
     first_ready = ids(
         step for step in tied if isinstance(step, WaitReadyStep) and step.phase is Phase.CAPACITY
     )[:1]
