@@ -8,6 +8,7 @@ import pytest
 
 from failover.cli.policy_source import FetchedPolicy
 from failover.controller.decisions.permissions import readable_applications
+from failover.controller.decisions.remote_commands import RemoteCommands
 from failover.lab.virtual import run_virtual
 from failover.model import api
 from failover.model.codec import canonical_json
@@ -74,6 +75,29 @@ def test_a_plan_shows_no_other_team_s_objects_and_confirms_no_guess_of_its_secre
         right_guess = [item.body for item in manifests(site.clusters)[SITE].objects if item.secret]
         with pytest.raises(UsageError, match="different values"):
             await plan(kind="deploy", secrets=right_guess)
+        await site.fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize(
+    ("route", "field", "part"), [(api.APP_PUSH, "push", "objects"), (api.POLICY_PUSH, "bundle", "manifests")]
+)
+def test_the_journal_s_receipt_of_a_push_confirms_no_guess(
+    route: api.Route[Any], field: str, part: str
+) -> None:
+    async def accept(*_: object) -> api.Data:
+        return {}
+
+    async def story() -> None:
+        site = await a_site()
+        context = site.fleet.controller.context
+        fields = {"application": "shop"} if route is api.APP_PUSH else {"base": 0}
+        for password in ("winter", "summer"):
+            pushed = {**fields, field: {part: [password]}}
+            await RemoteCommands(context, accept).execute([user()], route, pushed, password)
+        first, second = (context.journal.receipts.known["ada", name][0] for name in ("winter", "summer"))
+        assert first.digest == second.digest
         await site.fleet.stop()
 
     run_virtual(story())

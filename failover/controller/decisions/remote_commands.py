@@ -53,8 +53,9 @@ class RemoteCommands:
         if not route.changes:
             reader = Caller(actor=user.name, reads_only=readable_applications(users))
             return await self._by_one_grant(users, route, request, reader)
-        sent = {key: value for key, value in fields.items() if key != "secrets"}
-        mark = await asyncio.to_thread(digest, {**sent, "verb": route.name, "actor": user.name})
+        mark = await asyncio.to_thread(
+            digest, {**_without_secrets(fields), "verb": route.name, "actor": user.name}
+        )
         key = (user.name, request_id)
         if key not in self._tasks:
             blank = RequestAnswered(
@@ -118,6 +119,18 @@ class RemoteCommands:
     async def stop(self) -> None:
         tasks = [task for _, task in self._tasks.values() if task.cancel()]
         await asyncio.gather(*tasks, return_exceptions=True)
+
+
+def _without_secrets(fields: api.Data) -> api.Data:
+    """Leaves out the parts of a request that hold Secrets, or plain digests of them.
+
+    Every viewer reads the request's digest in the journal, and could use it to test guesses.
+    """
+    sent = {key: value for key, value in fields.items() if key != "secrets"}
+    for field, part in (("push", "objects"), ("bundle", "manifests")):
+        if isinstance(sent.get(field), dict):
+            sent[field] = {key: value for key, value in sent[field].items() if key != part}
+    return sent
 
 
 def require_leader(context: Context) -> None:
