@@ -5,6 +5,8 @@ from enum import StrEnum
 from failover.model.codec import later
 from failover.model.values import value_type
 
+SOAK_S = 60.0
+
 
 class AddReplicas(StrEnum):
     """When replacement replicas start for a failing cluster: while its loss is still being confirmed, or afterwards."""
@@ -36,7 +38,13 @@ class GuardSettings:
     parallel_per_cluster: int = 8
     rebalance_moves: int = 50
     add_replicas: AddReplicas = later(AddReplicas.ON_SUSPICION)
-    soak_s: float = later(60.0)
+    soak_s: float = later(SOAK_S)
+    names_default_soak: bool = later(False)
+    """The policy states the default's value. Set only then, so that other policies keep their generation."""
+
+    @property
+    def states_soak(self) -> bool:
+        return self.names_default_soak or self.soak_s != SOAK_S
 
     @classmethod
     def for_regions(cls, regions: int) -> GuardSettings:

@@ -10,7 +10,7 @@ from typing import Any, cast
 from failover.model.databases import DatabaseUse
 from failover.model.dns_names import absolute_name
 from failover.model.endpoints import with_name_endpoints
-from failover.model.guard_settings import AddReplicas, GuardSettings
+from failover.model.guard_settings import SOAK_S, AddReplicas, GuardSettings
 from failover.model.ids import (
     ApplicationName,
     ClusterName,
@@ -486,6 +486,7 @@ def _guards(found: list[Parsed], fleet: Fleet) -> GuardSettings:
         rebalance_moves=spec.rebalance_moves,
         add_replicas=AddReplicas(spec.add_replicas),
         soak_s=spec.soak,
+        names_default_soak="soak" in written and spec.soak == SOAK_S,
     )
 
 

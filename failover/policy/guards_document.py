@@ -68,5 +68,6 @@ class GuardsSpec(Document):
     soak: Duration = Field(
         60.0,
         description="How long a new version must serve in the first cluster, and then in each region, before the "
-        "rollout continues. At most 1h. With 0s, all clusters are updated at once.",
+        "rollout continues. At most 1h. With 0s, all clusters are updated at once. If omitted, an application "
+        "with `metrics` waits for its queries' range plus a minute.",
     )

@@ -1,21 +1,26 @@
 """A deploy continues only once its version serves, and says that it has served only if a check has passed."""
 
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
 from failover.controller.decisions.offered_commands import dry_run, request_of_command
+from failover.execution.runs.outcome import outcome_of
 from failover.execution.runs.serving_wait import Proof, ServingTrial, proof_of
 from failover.lab.virtual import run_virtual
 from failover.model.checks import Answer
+from failover.model.guard_settings import GuardSettings
 from failover.model.journal import RunState
 from failover.model.policy import Mode, Writers
 from failover.model.service import FailureCause, FailureEvidence, ServiceHealth, ServiceState, Strength
+from failover.model.traffic import Prometheus, RequestQueries
+from failover.model.zones import Publish
 from tests.controller.test_rollout import versions
 from tests.paging.stories import a_told_fleet
 from tests.support.database_fleet import CLUSTERS, WEST
 from tests.support.manifests import SITE, SiteFleet, site
-from tests.support.policies import policy
+from tests.support.policies import SLOW_PROBES, policy
 
 NEW = "nginx:new"
 
@@ -139,6 +144,74 @@ def test_all_at_once_publishes_a_failing_version_and_then_checks_it(serves_once_
             fleet.paths.answers = {}
         await fleet.until(lambda: runs[run].state.final, seconds=90, step=1)
         assert runs[run].state is (RunState.DONE if serves_once_published else RunState.PARTIAL)
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize(
+    ("range_s", "scrape_s", "guards", "reached"),
+    [
+        (120, 60, {}, 1),
+        (300, 30, {}, 1),
+        (120, 60, {"names_default_soak": True}, 3),
+        (120, 60, {"soak_s": 10.0}, 3),
+    ],
+)
+def test_a_trial_lasts_until_prometheus_shows_its_errors(
+    range_s: int, scrape_s: int, guards: dict[str, Any], reached: int
+) -> None:
+    async def story() -> None:
+        base, source = policy(), Prometheus(url="https://prometheus.example.test", cluster_label="cluster")
+        queries = RequestQueries(failed="failed", total="total", window_s=range_s)
+        name = replace(base.applications[0].dns[0], name="site.example.test.")
+        application = replace(site(CLUSTERS, Mode.RECOMMEND, Writers.MANY), dns=(name,), metrics=queries)
+        clusters = tuple(
+            replace(entry, prometheus=source, prometheus_value=entry.name) for entry in base.fleet.clusters
+        )
+        fleet = await a_told_fleet(
+            applications=(application,),
+            fleet=replace(policy(timing=SLOW_PROBES).fleet, clusters=clusters),
+            guards=replace(GuardSettings(), **guards),
+        )
+        user, runs = SiteFleet(fleet), fleet.controller.context.runs
+        await user.write()
+        await user.deploy()
+        await user.write(image=NEW)
+        run = (await user.command(verb="start"))["run"]
+        # 6 % of the new version's requests fail, so the rate exceeds 5 % only when nearly all its range is new.
+        bad_s = dict.fromkeys(CLUSTERS, 0)
+        while not runs[run].state.final and bad_s["north-1"] < range_s + 3 * scrape_s:
+            failed = {
+                name: 60 * min(1, max(0, bad_s[name] - scrape_s / 2) / (range_s - scrape_s))
+                for name in CLUSTERS
+            }
+            fleet.metrics.answer(source, queries.failed, failed)
+            fleet.metrics.answer(source, queries.total, dict.fromkeys(CLUSTERS, 1000))
+            await fleet.clock.sleep(scrape_s)
+            bad_s = {name: bad_s[name] + scrape_s * (versions(user)[name] == NEW) for name in CLUSTERS}
+        assert list(versions(user).values()).count(NEW) == reached
+        await fleet.stop()
+
+    run_virtual(story())
+
+
+def test_all_at_once_ends_partial_if_a_cluster_without_clients_fails_its_check() -> None:
+    async def story() -> None:
+        name = replace(policy().applications[0].dns[0], name="site.example.test.", publish=Publish.FIRST)
+        application = replace(site(CLUSTERS, Mode.RECOMMEND, Writers.MANY), dns=(name,))
+        fleet = await a_told_fleet(applications=(application,))
+        user, context = SiteFleet(fleet), fleet.controller.context
+        await user.write()
+        await user.deploy()
+        await fleet.clock.sleep(30)
+        await user.write(image=NEW)
+        fleet.paths.answers = {(SITE, WEST): Answer.SERVER_ERROR}
+        run = context.runs[(await user.deploy(overrides=["soak"]))["run"]]
+        outcome = outcome_of(run.plan, run)
+        assert outcome.state is RunState.PARTIAL
+        assert "does not serve in west-1" in outcome.summary
+        assert not context.releases.unproven, "a failover still uses this version"
         await fleet.stop()
 
     run_virtual(story())

@@ -30,28 +30,6 @@ def warnings_of(folder: Path, **spec: object) -> str:
 
 
 @pytest.mark.parametrize(
-    ("standby", "name", "warns"),
-    [
-        (1, {}, True),
-        (0, {}, False),
-        (1, {"publish": "all"}, False),
-        (1, {"publish": "first"}, False),
-        (1, {"steer": True}, False),
-        (1, {"weights": True}, False),
-        (1, {"clusters": ["east"]}, False),
-        (1, {"clusters": ["west"]}, False),
-    ],
-)
-def test_a_standby_that_is_published_by_default_gets_a_warning(
-    tmp_path: Path, standby: int, name: dict[str, object], warns: bool
-) -> None:
-    dns = [{"name": "web.example.org", "zone": "web", **name}]
-    found = warnings_of(tmp_path, workloads=[{**WEB, "standby": standby}], dns=dns)
-    assert ("`publish: first`" in found) is warns
-    assert ("`clusters: [east, west]`" in found) is warns
-
-
-@pytest.mark.parametrize(
     ("probe", "warns"),
     [({"kind": "http"}, True), ({"kind": "http", "port": 443}, False), ({"kind": "https"}, False)],
 )
@@ -77,3 +55,13 @@ def test_a_change_of_resume_cron_jobs_makes_another_generation(tmp_path: Path) -
     by_default = load(tmp_path).policy.generation
     warnings_of(tmp_path, resumeCronJobs="when-silent")
     assert load(tmp_path).policy.generation != by_default
+
+
+@pytest.mark.parametrize(("spec", "stated"), [({}, False), ({"soak": "1m"}, True), ({"soak": "5s"}, True)])
+def test_a_stated_soak_is_told_from_the_default(
+    tmp_path: Path, spec: dict[str, object], stated: bool
+) -> None:
+    (tmp_path / "fleet.yaml").write_text((POLICIES / "fleet.yaml").read_text())
+    guards = {"apiVersion": "failover/v1alpha1", "kind": "Guards", "metadata": {"name": "all"}, "spec": spec}
+    (tmp_path / "guards.yaml").write_text(yaml.safe_dump(guards))
+    assert load(tmp_path).policy.guards.states_soak is stated

@@ -12,7 +12,7 @@ from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.step_sentences import why_pods_cannot_start
 from failover.controller.runs.version_trials import VersionTrial, should_serve
 from failover.controller.state.context import Context
-from failover.execution.runs.outcome import NEEDS_DNS_FIRST
+from failover.execution.runs.outcome import ENDS_UNSERVED, NEEDS_DNS_FIRST
 from failover.execution.runs.serving_wait import GIVE_UP_AFTER_S, STRAY_S, Proof
 from failover.execution.runs.step_gate import wait_began
 from failover.health.service.evidence import outage_of
@@ -150,7 +150,10 @@ class RolloutWaits:
             if is_last and Proof.HOPELESS in kinds:
                 return _failed(step, why)
             over = now - course.rolled_out_at >= GIVE_UP_AFTER_S + (STRAY_S if is_last else 0.0)
-            return StepDone(step=step.id, note=f"{why}; `--all-at-once` waits no longer") if over else None
+            ending = (
+                ENDS_UNSERVED if is_last and Proof.FAILS in kinds else "; `--all-at-once` waits no longer"
+            )
+            return StepDone(step=step.id, note=why + ending) if over else None
         overdue = now - course.rolled_out_at >= GIVE_UP_AFTER_S and self._is_overdue(run, step, course)
         if Proof.HOPELESS not in kinds and not overdue:
             return None

@@ -56,6 +56,8 @@ PENDING_CODE, UNPLACED = "owed", "unplaced"
 """Shortfall codes that belong to no guard: pending in a cluster, and replicas that fit nowhere."""
 NEEDS_DNS_FIRST = "certificate=awaited"
 """The evidence of a deploy's wait that failed for the certificate of a cluster without clients."""
+ENDS_UNSERVED = "; `--all-at-once` has deployed it anyway"
+"""Ends the note of a deploy's last wait in a cluster whose check still fails. The version counts as rolled out."""
 BEST_EFFORT = (RunKind.REBALANCE, RunKind.PREPARATION)
 """These runs move what they can, and guarantee no final state."""
 NOT_ASKED_OF_AUTOMATION = ("mode", "busy", "no-writer", STEP_WAITS)
@@ -94,6 +96,7 @@ REMEDIES = {
     VOLUME_JOB_FAILED: "repair the Job",
     OPEN_CONNECTIONS: "accept that requests on open connections fail",
     "workload-deleted": "create the workload again in the cluster where it was deleted",
+    "fewer-replicas": "say in the policy or the manifest how many replicas should run",
     "no-writer": "",
     "host-missing": "make the database member's host name resolve",
     "manual": "",
@@ -163,6 +166,7 @@ def outcome_of(plan: Plan, run: Run | None = None, *, strict: bool = False) -> R
     missing = [
         *(_refusal_shortfall(one) for one in plan.refusals),
         *(_failed_steps(run) if run is not None else ()),
+        *(_failing_checks(run) if run is not None and run.plan.run_kind is RunKind.DEPLOY else ()),
     ]
     warnings: list[Shortfall] = []
     for part in plan.applications if plan.run_kind not in BEST_EFFORT else ():
@@ -290,6 +294,12 @@ def _failed_steps(run: Run) -> Iterator[Shortfall]:
         yield replace(
             _shortfall(run.plan.by_id[step].application, code, sentence), to_replace=refusal.to_replace
         )
+
+
+def _failing_checks(run: Run) -> Iterator[Shortfall]:
+    for step in run.plan.steps:
+        if (note := run.steps[step.id].note).endswith(ENDS_UNSERVED):
+            yield _shortfall(step.application, FAILING_CHECK, note)
 
 
 def changing_steps(run: Run) -> list[Step]:

@@ -17,6 +17,10 @@ from failover.planner.steps.builder import Builder, ReadyTarget
 
 SOAK = "soak"
 """The rule that a person overrides to change every cluster at once."""
+SCRAPE_INTERVAL_S = 60.0
+"""Prometheus's default."""
+TRIAL_MAX_S = 3600.0
+"""As for a stated `soak`."""
 Steps = Mapping[ClusterName, ClusterSteps]
 Waves = list[list[ClusterName]]
 
@@ -117,7 +121,7 @@ def in_waves(
     A Helm hook that runs once in the fleet must precede all clusters, so it goes with the first wave that has steps.
     """
     found, waits = dict(steps), list[WaitReadyStep]()
-    soak_s = 0.0 if SOAK in fleet.request.overrides else fleet.policy.guards.soak_s
+    soak_s = _trial_s(fleet, application)
     earliest: tuple[StepId, ...] | None = None
     for number, wave in enumerate(waves, 1):
         gate = tuple(wait.id for wait in waits[-1:])
@@ -147,6 +151,21 @@ def in_waves(
             replace(ready, rollout=True, objects=objects, soak_s=soak_s, deadline_s=ready.deadline_s + soak_s)
         )
     return found, tuple(waits[:-1])
+
+
+def _trial_s(fleet: FleetView, application: Application) -> float:
+    """How long the version must serve in each wave.
+
+    A rate shows a version's errors in full only once its whole range lies after the rollout, and the sample at the end of that
+    range has been scraped. With `[2m]` and a scrape each minute, that takes up to three minutes.
+    """
+    guards = fleet.policy.guards
+    if SOAK in fleet.request.overrides:
+        return 0.0
+    # A rollback returns to a version that has passed, and clients may fail until it arrives.
+    if application.metrics is None or guards.states_soak or fleet.request.previous:
+        return guards.soak_s
+    return min(application.metrics.window_s + SCRAPE_INTERVAL_S, TRIAL_MAX_S)
 
 
 def last_waits(
