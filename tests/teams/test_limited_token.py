@@ -52,6 +52,9 @@ def test_a_team_ships_and_rolls_back_and_adopts_nothing(company: Company) -> Non
     assert "hunter" not in team.run("app deploy --yes")
     assert company.running("beta") == ({"beta:1"}, 3)
     company.viewer.run(f"app diff {team.folder}")
+    assert "beta:1" in team.run("policy get -o json")
+    assert "beta:1" not in company.teams["alpha"].run("policy get -o json")
+    assert "may act only on alpha" in company.teams["alpha"].run("diff beta", exits.REFUSED)
 
     company.request("north-1", path, an_object("ConfigMap", data={"owner": "platform"}))
     company.write_release("beta", 2, an_object("ConfigMap", data={"owner": "team"}))
@@ -92,7 +95,7 @@ def test_a_dns_name_waits_for_the_first_release_and_a_second_job_follows_its_rol
     assert company.running("alpha") == ({"alpha:2"}, 3)
 
 
-def test_a_deploy_says_when_it_scales_a_workload_that_it_does_not_manage(company: Company) -> None:
+def test_a_deploy_scales_down_a_workload_that_it_does_not_manage_only_when_asked(company: Company) -> None:
     company.describe("beta", team={"namespaces": ["beta", "legacy"]})
     company.platform.run("policy push --yes")
     legacy = deployment(name="legacy", namespace="legacy")
@@ -100,4 +103,6 @@ def test_a_deploy_says_when_it_scales_a_workload_that_it_does_not_manage(company
         company.request(cluster.name, "/api/v1/namespaces", an_object("Namespace", name="legacy"))
         company.request(cluster.name, "/apis/apps/v1/namespaces/legacy/deployments", legacy)
     company.write_release("beta", 1, legacy)
+    assert "`replicas: each`" in company.teams["beta"].run("app deploy --yes", exits.REFUSED)
+    company.write_release("beta", 1, legacy, replicas="divided")
     assert "legacy is scaled from 9 to 3 replicas" in company.teams["beta"].run("app deploy --yes")

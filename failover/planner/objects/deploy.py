@@ -14,6 +14,7 @@ from failover.model.ids import ClusterName
 from failover.model.objects import (
     ClusterObjects,
     ObjectAction,
+    ObjectRef,
     ObjectSyncStatus,
     Release,
     object_of,
@@ -129,9 +130,9 @@ def _plan_application(
     first = first_cluster(fleet, application, [name for name in open_ if name in serving] or open_)
     bound = serving and any(group.writers for group in groups_of(fleet, application, release.workloads))
     once = once_jobs(fleet, release, readings, first)
-    if once.refusal is not None:
+    if (refusal := _refuse_first_scale_down(application, divisions, readings) or once.refusal) is not None:
         return ApplicationSteps(
-            plan=ApplicationPlan(application=application.name, mode=application.mode, left_out=once.refusal)
+            plan=ApplicationPlan(application=application.name, mode=application.mode, left_out=refusal)
         )
     rows: list[ObjectRow] = []
     work: dict[ClusterName, list[ObjectWork]] = {}
@@ -181,6 +182,41 @@ def _plan_application(
         ),
     )
     return ApplicationSteps(plan=part, steps=steps)
+
+
+def _refuse_first_scale_down(
+    application: Application, divisions: Sequence[ReplicaDivision], readings: ObjectsByCluster
+) -> Refusal | None:
+    """Refuses to lower the total of a workload that another tool has deployed, unless the policy says how `replicas` counts.
+
+    Its manifest is usually that of one cluster: read as a total, `replicas: 4` would turn 4, 4 and 4 replicas into 2, 1 and 1.
+    """
+    for item in divisions:
+        before, after = sum(item.before.values()), sum(item.after.values())
+        if after >= before or item.workload.replicas is not None:
+            continue
+        ref = object_of(item.workload.ref)
+        running = [name for name, count in item.before.items() if count and name in readings]
+        if not any(_is_deployed_by_others(application, ref, readings[name]) for name in running):
+            continue
+        counts = join_abbreviated(f"{item.before[name]} in {name}" for name in running)
+        sentence = (
+            f"this deploy would scale {ref} from {before} to {after} replicas ({counts} now). If the manifest's "
+            "count is for one cluster, add `replicas: each` to the Application. Otherwise write the total of "
+            f"{before} into the manifest, and add `replicas: divided` if it is meant to be lower"
+        )
+        return Refusal(
+            code="fewer-replicas", sentence=sentence, application=application.name, overridable=False
+        )
+    return None
+
+
+def _is_deployed_by_others(application: Application, ref: ObjectRef, reading: ClusterObjects) -> bool:
+    """Whether the object exists, and neither the journal nor its label says that failover deployed it for the application."""
+    state = next((state for state in reading.states if state.ref == ref), None)
+    if state is None or not state.exists or state.application == application.name:
+        return False
+    return not any(row.ref == ref and row.uid == state.uid for row in reading.owned)
 
 
 def _plan_dns_changes(
