@@ -59,6 +59,10 @@ def remember(option: str, value: str) -> None:
         _chosen[option] = value
 
 
+def was_given(option: str) -> bool:
+    return option in _chosen
+
+
 def with_target(command: str) -> str:
     """Adds the remembered options that a `failover` or `kubectl` command takes and lacks. Returns other text unchanged."""
     if not _chosen or not (match := _FIRST_COMMAND.match(command)):

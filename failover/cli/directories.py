@@ -9,8 +9,18 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from failover.cli import exit_codes
+from failover.cli import advice, exit_codes
 from failover.cli.exit_codes import Stop
+from failover.cli.own_fleet import (
+    OtherFleet,
+    OwnFleet,
+    claim_state,
+    default_state,
+    first_state,
+    fleet_in,
+    refuse_foreign_state,
+    works_from_here,
+)
 from failover.file_presence import is_present
 from failover.store.reader import open_reader
 from failover.store.schema import CONFINEMENT_FILE
@@ -37,7 +47,7 @@ class Place:
     """Where a command finds its state and policy.
 
     `remote`: the controllers to use instead of the state directory. `named`: `--policies` was given. `take_over`: the command
-    may overrule a controller that does not answer.
+    may overrule a controller that does not answer. `fleet`: the fleet of the policy folder, if there is one.
     """
 
     state: Path
@@ -45,6 +55,7 @@ class Place:
     take_over: bool = False
     remote: ClientContext | None = None
     named: bool = False
+    fleet: OwnFleet | None = None
 
     @property
     def has_folder(self) -> bool:
@@ -66,26 +77,86 @@ class Place:
         return RemoteReader(remote_of(self.remote), patient=patient)
 
 
-def place_of(state: Path | None, policies: Path | None = None, take_over: bool = False) -> Place:
-    """Choose between local state and remote controllers for a command.
+def place_of(
+    state: Path | None, policies: Path | None = None, take_over: bool = False, *, only_reads: bool = False
+) -> Place:
+    """Choose between local state and remote controllers for a command. Raises Stop if they are not the folder's fleet.
 
     The precedence is `--state`, `--context`, `CLIENT_VARIABLES` or `$FAILOVER_CONFIG`, `$FAILOVER_STATE`, the default client
-    file.
+    file. `only_reads`: with `--context` or `--state`, the command may look at another fleet than the folder's.
     """
-    remote = None if state is not None else chosen_context()
+    looks_elsewhere = only_reads and (state is not None or advice.was_given("--context"))
+    # A named folder may have no Fleet, such as the empty one of `policy get`. Then the working folder decides.
+    fleet = None if looks_elsewhere else folder_fleet(policies) or folder_fleet()
+    place = _place_with(state, policies, fleet)
+    remote = None if state is not None else chosen_context(place.fleet)
     if remote is not None and take_over:
         raise Stop(
             exit_codes.USAGE,
             "--take-over works only on a controller's machine, with --state: a remote client cannot take over as leader",
         )
-    return replace(local_place(state, policies), take_over=take_over, remote=remote)
+    if remote is None and place.fleet is not None:
+        refuse_foreign_state(place.state, place.fleet, is_named=_names_state(state), uses_store=True)
+    return replace(place, take_over=take_over, remote=remote)
+
+
+def place_of_files(state: Path | None, policies: Path | None) -> Place:
+    """Like `place_of`, for a command that can work with the policy files alone. It ignores another fleet's controllers."""
+    try:
+        return place_of(state, policies)
+    except OtherFleet:
+        fleet = folder_fleet(policies)
+        return replace(_place_with(state, policies, fleet), state=default_state(fleet, is_new=True))
 
 
 def local_place(state: Path | None, policies: Path | None) -> Place:
-    """Return a `Place` that uses this machine's files, ignoring any client file."""
+    """Return a `Place` that uses this machine's files, ignoring any client file. Raises Stop if they are another fleet's."""
+    place = _place_with(state, policies, folder_fleet(policies))
+    if place.fleet is not None:
+        refuse_foreign_state(place.state, place.fleet, is_named=_names_state(state), uses_store=False)
+    return place
+
+
+def place_of_controller(state: Path | None, policies: Path | None) -> Place:
+    """The `Place` of `failover run`, whose state directory is then recorded as its fleet's. Raises Stop."""
+    place = _place_with(state, policies, folder_fleet(policies))
+    # A controller that takes its policy from the store it was given has nothing to do with the working folder.
+    if place.fleet is not None and (place.has_folder or not _names_state(state)):
+        refuse_foreign_state(place.state, place.fleet, is_named=_names_state(state), uses_store=True)
+        claim_state(place.state, place.fleet)
+    return place
+
+
+def place_of_new_fleet(place: Place, name: str) -> Place:
+    """Where `init` keeps the files of the fleet that it creates. Raises Stop."""
+    fleet = OwnFleet(name, place.policies.resolve())
+    is_named = _names_state(None) or place.state != first_state()
+    state = place.state if is_named else default_state(fleet, is_new=True)
+    refuse_foreign_state(state, fleet, is_named=is_named, uses_store=False)
+    return replace(place, state=state, fleet=fleet)
+
+
+def _place_with(state: Path | None, policies: Path | None, fleet: OwnFleet | None) -> Place:
     return Place(
-        state=state_directory(state), policies=policy_directory(policies), named=policies is not None
+        state=state or Path(os.environ.get(STATE_VARIABLE, "") or default_state(fleet)),
+        policies=policy_directory(policies),
+        named=policies is not None,
+        fleet=fleet,
     )
+
+
+def _names_state(option: Path | None) -> bool:
+    return option is not None or bool(os.environ.get(STATE_VARIABLE))
+
+
+def folder_fleet(policies: Path | None = None) -> OwnFleet | None:
+    """The fleet of the policy folder that the command names, that it is run beside, or that it is run in."""
+    folder = policy_directory(policies)
+    if str(folder) not in ("policies", "store:"):
+        return fleet_in(folder)
+    if os.path.lexists("policies") or not os.path.lexists("fleet.yaml"):
+        return fleet_in(Path("policies"))
+    return fleet_in(Path())
 
 
 def environment_context() -> ClientContext | None:
@@ -104,17 +175,38 @@ def environment_context() -> ClientContext | None:
     return context_from(os.environ)
 
 
-def chosen_context() -> ClientContext | None:
-    """Return the selected client context, or None to work on local state. Raises Stop, LocalFault."""
+def chosen_context(fleet: OwnFleet | None = None) -> ClientContext | None:
+    """Return the selected client context, or None to work on local state. Raises Stop, LocalFault.
+
+    With `fleet`, a context for it is preferred to the current one, and the result reaches no other fleet.
+    """
     if (context := environment_context()) is not None:
-        return context
+        return only_for(fleet, context)
     name = os.environ.get(CONTEXT_VARIABLE, "")
     is_chosen = name or os.environ.get(CONFIG_VARIABLE, "").strip(":")
     if not is_chosen and (os.environ.get(STATE_VARIABLE) or not os.path.exists(default_client_file())):  # noqa: PTH110 - it never raises
         return None
-    from failover.cli.client.client_file import read_context
+    from failover.cli.client.client_file import find_context, parse_context
 
-    return read_context(client_files(), name)
+    file, entry = find_context(client_files(), name, fleet.name if fleet else "")
+    if fleet is not None and entry.get("fleet") and str(entry["fleet"]) != fleet.name:
+        if not is_chosen and works_from_here(default_state(fleet), fleet):
+            return None
+        return only_for(fleet, parse_context(file, entry, needs_token=False))
+    return only_for(fleet, parse_context(file, entry))
+
+
+def only_for(fleet: OwnFleet | None, context: ClientContext) -> ClientContext:
+    """Raises Stop if the context is for another fleet. If it names none, only controllers of this fleet will be accepted."""
+    if fleet is None or context.fleet == fleet.name:
+        return context
+    if not context.fleet:
+        return replace(context, fleet=fleet.name, fleet_source=f"the policy in {fleet.folder}")
+    raise OtherFleet(
+        f"{fleet}, but context {context.name} leads to fleet {context.fleet}.\n"
+        f"  For fleet {fleet.name}, choose one of its contexts with --context or ${CONFIG_VARIABLE}. For fleet "
+        f"{context.fleet}, run the command in another folder"
+    )
 
 
 def client_files() -> list[Path]:
@@ -128,15 +220,9 @@ def default_client_file() -> Path:
     return Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "failover" / "config.yaml"
 
 
-def default_state() -> Path:
-    """`$XDG_STATE_HOME/failover`, usually `~/.local/state/failover`."""
-    base = os.environ.get("XDG_STATE_HOME", "")
-    return (Path(base) if base else Path.home() / ".local" / "state") / "failover"
-
-
 def state_directory(option: Path | None) -> Path:
-    """The option, else `$FAILOVER_STATE`, else the default."""
-    return option or Path(os.environ.get(STATE_VARIABLE, "") or default_state())
+    """The option, else `$FAILOVER_STATE`, else the default for the folder's fleet."""
+    return _place_with(option, None, folder_fleet()).state
 
 
 def policy_directory(option: Path | None) -> Path:

@@ -55,4 +55,9 @@ def run_status(asked: FastStatusOptions) -> None:
     from failover.cli.actions.status import status
     from failover.cli.directories import place_of
 
-    status(place_of(asked.state), output=asked.output, watch=asked.watch, exit_code=asked.exit_code)
+    status(
+        place_of(asked.state, only_reads=True),
+        output=asked.output,
+        watch=asked.watch,
+        exit_code=asked.exit_code,
+    )

@@ -23,8 +23,16 @@ from failover.cli.client.client_file import (
 from failover.cli.client.device_flow import ask_person
 from failover.cli.client.remote import Remote, remote_of
 from failover.cli.client.sign_in import ask_any_controller, exchange, read_id_token
-from failover.cli.directories import CONTEXT_VARIABLE, Place, actor, client_files, environment_context
+from failover.cli.directories import (
+    CONTEXT_VARIABLE,
+    Place,
+    actor,
+    client_files,
+    environment_context,
+    folder_fleet,
+)
 from failover.cli.exit_codes import Stop
+from failover.cli.git_secrets import ignore_file
 from failover.cli.membership.files import write_private
 from failover.cli.suggestions import no_such
 from failover.model import api, api_answers
@@ -81,7 +89,8 @@ def _chosen_entry() -> tuple[Path, Entry]:
             f"there is no client file {files[0]}: run `failover login --controller URL --ca-file FILE`, with the "
             "address of each controller",
         )
-    return find_context(files, os.environ.get(CONTEXT_VARIABLE, ""))
+    fleet = folder_fleet()
+    return find_context(files, os.environ.get(CONTEXT_VARIABLE, ""), fleet.name if fleet else "")
 
 
 def _provider(context: ClientContext, name: str) -> api_answers.LoginIssuer:
@@ -114,6 +123,7 @@ def _save_session(file: Path, entry: Entry) -> str:
         data["currentContext"] = name
 
     _edit(file, change)
+    ignore_file(file)
     return name
 
 

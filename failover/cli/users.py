@@ -12,6 +12,7 @@ from failover.cli import exit_codes, render
 from failover.cli.client.client_file import address_problem
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.git_secrets import ignore_file
 from failover.cli.membership.files import write_atomically
 from failover.model.user import Role, User
 from failover.policy import load
@@ -75,6 +76,7 @@ def add_user(
     except Stop, OSError:
         out.unlink()
         raise
+    ignore_file(out)
     render.line(
         f"{file}: {name}, {role and role.value}{'; remove its first digest once the new token is in use' if keeps_token else ''}"
     )

@@ -99,7 +99,7 @@ def test_the_advice_of_join_reaches_the_cluster_that_was_meant(lab: LabProcesses
 
 def test_a_witness_joins_gets_nothing_and_leaves(lab: LabProcesses, tmp_path: Path) -> None:
     newcomer = Newcomer(lab.folder / "kubeconfig.yaml", tmp_path)
-    assert "named after this machine" in " ".join(
+    assert "named after this folder" in " ".join(
         newcomer.types("failover init north-1 south-1 --example web").split()
     )
     install, fleet = "failover install north-1 south-1", newcomer.policies / "fleet.yaml"

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from failover.cli import exit_codes, render
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.git_secrets import ignore_file, tracked_secrets
 from failover.cli.policy_source import load_local_policy, policy_of, refusing_changes
 from failover.cli.views.validate import write_validation
 from failover.model.errors import FailoverError
@@ -65,6 +66,7 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
         "live": problems,
         "metrics": [row["rates"] | {"sentence": row["sentence"]} for row in rows if "rates" in row],
         "manifests": _manifest_rows(result),
+        "trackedSecrets": list(tracked_secrets(result.policy)),
     }
     if not render.data(found, output):
         write_validation(found, result.policy)
@@ -73,7 +75,9 @@ def validate(place: Place, *, live: bool, output: render.Format) -> int:
 
             checked = policy_of(place) if by_controller else result
             render.paragraph(f"live: {passed_sentence(checked.policy)}")
-    failed = bool(result.manifest_problems) or any(not item["warning"] for item in problems)
+    failed = bool(result.manifest_problems or found["trackedSecrets"]) or any(
+        not item["warning"] for item in problems
+    )
     return exit_codes.ERROR if failed else exit_codes.DONE
 
 
@@ -185,6 +189,7 @@ def make_token(file: Path) -> None:
         raise Stop(exit_codes.ERROR, f"{file} cannot be written: {error.strerror}") from None
     with os.fdopen(descriptor, "w") as out:
         out.write(token + "\n")
+    ignore_file(file)
     render.line(token_digest(token))
     render.print_message(
         f"the token was written to {file}. Copy its digest, printed above, into the policy as tokenSHA256"

@@ -26,7 +26,8 @@ class ClientContext:
     """The settings for connecting to one fleet's controllers.
 
     `fleet`: the fleet name that they must report; "" for any. `ca`: PEM; "" for the system's CAs. `lab`: the lab's directory,
-    if any. `ca_source`: where the user sets the CA, for messages. `server_name`: the name that the certificate must have, if not
+    if any. `fleet_source`: what names that fleet, if not the context.
+    `ca_source`: where the user sets the CA, for messages. `server_name`: the name that the certificate must have, if not
     the host of the address. Without a `token`, the client signs in with `id_token`, the one in `id_token_file`, or one
     from GitHub Actions for `github_audience`.
     """
@@ -36,6 +37,7 @@ class ClientContext:
     token: str = field(repr=False)
     ca: str = ""
     fleet: str = ""
+    fleet_source: str = ""
     lab: str = ""
     server_name: str = ""
     ca_source: str = "`ca` in the client file"
@@ -77,9 +79,13 @@ def read_context(files: Sequence[Path], name: str) -> ClientContext:
     return parse_context(*find_context(files, name))
 
 
-def find_context(files: Sequence[Path], name: str) -> tuple[Path, dict[str, Any]]:
-    """The context of this name, with its file; without a name the current one, or the only one. The first file wins."""
+def find_context(files: Sequence[Path], name: str, fleet: str = "") -> tuple[Path, dict[str, Any]]:
+    """The context of this name, with its file; without a name the current one, or the only one. The first file wins.
+
+    Without a name, a context for `fleet` is preferred to a current one for another fleet.
+    """
     found: dict[str, tuple[Path, dict[str, Any]]] = {}
+    is_named = bool(name)
     for file in [
         one for one in files if os.path.lexists(one)
     ] or files:  # as kubectl, it skips those that are missing
@@ -87,6 +93,10 @@ def find_context(files: Sequence[Path], name: str) -> tuple[Path, dict[str, Any]
         name = name or str(data.get("currentContext") or "")
         for entry in data["contexts"]:
             found.setdefault(str(entry.get("name", "")), (file, entry))
+    own = [key for key, (_, entry) in found.items() if fleet and str(entry.get("fleet") or key) == fleet]
+    if own and not is_named and name not in own:
+        # A session comes first, because a static token may be meant only for emergencies.
+        name = min(own, key=lambda key: has_static_token(found[key][1]))
     if not name and len(found) != 1:
         raise Stop(
             exit_codes.USAGE,

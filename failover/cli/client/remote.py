@@ -276,8 +276,8 @@ class Remote:
         hello: api_answers.Hello = answer  # type: ignore[assignment]
         if self.context.fleet not in ("", hello["fleet"]):
             sentence = (
-                f"{url} is a controller of fleet {hello['fleet']}, but context "
-                f"{self.context.name} is for fleet {self.context.fleet}"
+                f"{url} is a controller of fleet {hello['fleet']}, but "
+                f"{self.context.fleet_source or f'context {self.context.name}'} is for fleet {self.context.fleet}"
             )
             return NoController(sentence, final=Stop(exit_codes.ERROR, sentence))
         clock.follow(hello["now"])

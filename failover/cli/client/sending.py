@@ -18,6 +18,7 @@ from failover.cli import exit_codes
 from failover.cli.client.waiting import print_inventory_wait
 from failover.cli.directories import Place, actor
 from failover.cli.exit_codes import Stop
+from failover.cli.own_fleet import claim_state
 from failover.cli.refusals import stop_for
 from failover.cli.render import print_message
 from failover.cli.state_lock import is_locked_by_other, lock_state, unlock_state
@@ -202,6 +203,8 @@ def command[Q: Request](
         _NOT_ANSWERING[place.state] = why
         if sent and not read_only:
             print_message("the controller may already have begun this command; check `failover history`")
+        if not place.is_pushed:
+            claim_state(place.state, place.fleet)
         from failover.cli.without_controller import run_standalone
         from failover.controller.state.caller import Caller
 

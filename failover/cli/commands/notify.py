@@ -91,7 +91,7 @@ def dashboard(
     if opens:
         from failover.cli.login import open_live_page
 
-        open_live_page(place_of(state), url)
+        open_live_page(place_of(state, only_reads=True), url)
         return
     if url:
         raise Stop(exit_codes.USAGE, "--url needs --open")

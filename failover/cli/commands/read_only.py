@@ -8,7 +8,7 @@ import typer
 
 from failover.cli import render
 from failover.cli.app import LOOK_PANEL, Output, Policies, State, app, audit_app
-from failover.cli.directories import place_of
+from failover.cli.directories import place_of, place_of_files
 from failover.cli.exit_codes import Stop
 from failover.cli.periods import parse_moment
 
@@ -33,7 +33,7 @@ def status(
     """Show current problems, runs in progress, and decisions that wait for you. Works without a controller too."""
     from failover.cli.actions.status import status as show
 
-    show(place_of(state), output=output, watch=watch, exit_code=exit_code, name=name)
+    show(place_of(state, only_reads=True), output=output, watch=watch, exit_code=exit_code, name=name)
 
 
 @app.command(rich_help_panel=LOOK_PANEL)
@@ -47,7 +47,7 @@ def explain(
     from failover.cli.views.explain import explain as write
     from failover.store.status_reading import explain_status_errors
 
-    place = place_of(state)
+    place = place_of(state, only_reads=True)
     found = read_status(place)
     with explain_status_errors():
         write(found, name, output, authenticated_user(place))
@@ -82,11 +82,11 @@ def history(
     if incidents:
         from failover.cli.actions.incidents import show_incidents
 
-        show_incidents(place_of(state), limit, output, start)
+        show_incidents(place_of(state, only_reads=True), limit, output, start)
     else:
         from failover.cli.actions.history import show_history
 
-        show_history(place_of(state), limit, output, start)
+        show_history(place_of(state, only_reads=True), limit, output, start)
 
 
 @audit_app.command("verify")
@@ -108,7 +108,7 @@ def audit_verify(
     """
     from failover.cli.actions.history import verify_chain
 
-    verify_chain(place_of(state), list(anchor or ()))
+    verify_chain(place_of(state, only_reads=True), list(anchor or ()))
 
 
 @audit_app.command("show")
@@ -121,7 +121,7 @@ def audit_show(
     """List journal entries: who changed what, when and why."""
     from failover.cli.actions.history import show_audit
 
-    show_audit(place_of(state), run, limit, output)
+    show_audit(place_of(state, only_reads=True), run, limit, output)
 
 
 @app.command(rich_help_panel=LOOK_PANEL)
@@ -129,4 +129,4 @@ def probe(policies: Policies = None, output: Output = render.Format.TABLE) -> No
     """Run every probe once from this machine. Exit with 3 if something does not answer."""
     from failover.cli.actions.probe import probe_all
 
-    raise Stop(probe_all(place_of(None, policies), output))
+    raise Stop(probe_all(place_of_files(None, policies), output))

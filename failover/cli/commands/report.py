@@ -70,7 +70,7 @@ def report(
         raise Stop(exit_codes.USAGE, "--fleet reports on every application: leave out the run or incident")
     if not fleet and (since is not None or until is not None):
         raise Stop(exit_codes.USAGE, "--since and --until set the period of the fleet's report: add --fleet")
-    place = place_of(state)
+    place = place_of(state, only_reads=True)
     if fleet:
         from failover.cli.actions.fleet_report import read_fleet_report, write_fleet_page
         from failover.cli.views.fleet_report import show_fleet_report

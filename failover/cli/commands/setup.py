@@ -21,7 +21,7 @@ from failover.cli.app import (
     app,
     print_version,
 )
-from failover.cli.directories import place_of, policy_directory, state_directory
+from failover.cli.directories import place_of_controller, place_of_files, policy_directory
 from failover.cli.exit_codes import Stop
 
 ListenOption = Annotated[
@@ -190,7 +190,7 @@ def run(
         raise Stop(
             exit_codes.USAGE, "--backup-dir cannot be combined with --no-daily-backup or --backup-settings"
         )
-    state = state_directory(state)
+    state = place_of_controller(state, policies).state
     run_controller(
         state,
         PolicyOptions(
@@ -297,7 +297,7 @@ def validate(
     if folder and policies and folder != policies:
         raise Stop(exit_codes.USAGE, "name the folder once: either as FOLDER or with --policies")
     advice.remember("--policies", str(folder or ""))
-    raise Stop(check(place_of(state, folder or policies), live=live, output=output))
+    raise Stop(check(place_of_files(state, folder or policies), live=live, output=output))
 
 
 @app.command(rich_help_panel=SETUP_PANEL)
@@ -328,7 +328,7 @@ def rbac(
     """Print the minimal Kubernetes permissions that the policies need."""
     from failover.cli.actions.validate import print_rbac
 
-    print_rbac(place_of(None, policies), fence=fence, user=user, cluster=cluster, namespaces=namespaces)
+    print_rbac(place_of_files(None, policies), fence=fence, user=user, cluster=cluster, namespaces=namespaces)
 
 
 @app.command(rich_help_panel=SETUP_PANEL)

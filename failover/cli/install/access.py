@@ -15,6 +15,7 @@ from failover.cli.client.client_file import (
 )
 from failover.cli.directories import client_files
 from failover.cli.exit_codes import Stop
+from failover.cli.git_secrets import ignore_file
 from failover.cli.install.files import PROBE_SECRETS, probe_file_names
 from failover.cli.membership.files import read_text_of, write_atomically, write_private
 from failover.model.policy import Policy
@@ -62,6 +63,7 @@ class ClientFile:
             entry |= {"controllers": list(controllers), "ca": ca}
 
         write_private(self.path, edited_client_file(self.path, change))
+        ignore_file(self.path)
         self.context = read_context([self.path], name)
         return self.context
 

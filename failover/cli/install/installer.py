@@ -17,6 +17,7 @@ from failover.cli.client.remote import Remote
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.git_secrets import ignore_file, ignore_secrets_of
 from failover.cli.install import (
     access,
     backup_volume,
@@ -63,6 +64,7 @@ from failover.cli.install.waiting import until
 from failover.cli.membership.context_names import join_command
 from failover.cli.membership.files import write_private, write_texts
 from failover.cli.membership.install_command import absolute_paths
+from failover.cli.own_fleet import claim_state
 from failover.cli.policy_source import fetch_policy
 from failover.cli.pushing import active_and_local_policy, preview_changes
 from failover.cli.run_plan import confirm
@@ -434,12 +436,15 @@ class Installer:
             try_images([one for one in layout.sites if needs_helm_upgrade(one)], wanted.timeout_s)
         if (occasion := self._backup_occasion()) and any(running_controller_pods(layout.controllers)):
             self._back_up(occasion)
+        claim_state(place.state, place.fleet)
         untrusted = credentials.make_authority()
         client = self._client.write(tuple(self._urls()), credentials.trust.decode())
         if self._new_admin:
             access.write_admin(place.policies, wanted.admin, client.token)
         for name, token in self._outside.items():
             write_private(Path(f"{name}.token").absolute(), f"{token}\n")
+            ignore_file(Path(f"{name}.token"))
+        ignore_secrets_of(self._policy, place.policies)
         write_texts(self._texts)
         files.deliver_all(layout.sites, self._policy, self._files)
         if self._restored:

@@ -24,6 +24,7 @@ from failover.cli.install.storage import storage_obstacles
 from failover.cli.membership.context_names import cluster_name_of, join_command
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes
 from failover.cli.membership.install_command import missing_contexts
+from failover.kube.joining.footprint import joined_fleet
 from failover.kube.permissions.access import GrantedPermissions, describe_permissions
 from failover.model.errors import LocalFault, TargetError
 from failover.model.policy import Policy
@@ -144,12 +145,18 @@ def identify(site: Site, place: Place, policy: Policy) -> None:
     """Read the cluster's Helm release, and set the site's name and region. Raises Stop, TargetError."""
     uid, members = wait(site.cluster.uid()), {str(one.name): one for one in policy.fleet.clusters}
     site.read_release()
+    if (joined := wait(joined_fleet(site.cluster))) not in ("", policy.fleet.name):
+        raise Stop(
+            exit_codes.REFUSED,
+            f"context {site.context} leads to a cluster of fleet {joined}, but this fleet is {policy.fleet.name}. "
+            "Nothing was changed. Check --kubeconfig and $KUBECONFIG",
+        )
     if (fleet := site.fleet()) not in ("", policy.fleet.name):
         raise Stop(
             exit_codes.REFUSED,
             f"{site.context}: its namespace {NAMESPACE} holds the installation of fleet {fleet}, but "
             f"this fleet is {policy.fleet.name}. Nothing was changed. If the other fleet is no longer "
-            f"in use: `{uninstall_command(site.context)}`",
+            f"in use, run this outside this folder: `{uninstall_command(site.context)}`",
         )
     noted = {name: read_join_notes(kubeconfig_folder(place) / f"{name}.yaml").get("uid") for name in members}
     site.name = (

@@ -77,9 +77,10 @@ class Uninstaller:
                 site.read_release()
                 site.name = site.installed.get("cluster", context)
                 fleet = site.fleet() or wait(joined_fleet(site.cluster))
-                if not named and self._policy and fleet not in ("", self._policy.fleet.name):
+                if self._place.fleet and fleet not in ("", self._place.fleet.name):
                     self._note_gap(
-                        f"{site.name} was skipped: context {context} leads to a cluster of fleet {fleet}."
+                        f"{site.name} was skipped: context {context} leads to a cluster of fleet {fleet}. "
+                        f"{self._place.fleet}."
                     )
                 elif site.release is None and (site.printed or any(map(site.workload, WORKLOADS))):
                     self._note_gap(

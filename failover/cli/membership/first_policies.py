@@ -4,8 +4,8 @@ Settings that cannot be detected are written as commented lines with an explanat
 """
 
 import asyncio
+import hashlib
 import re
-import socket
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -15,8 +15,9 @@ from tempfile import TemporaryDirectory
 
 from failover.cli import exit_codes, render
 from failover.cli.advice import with_targets
-from failover.cli.directories import Place
+from failover.cli.directories import Place, place_of_new_fleet
 from failover.cli.exit_codes import Stop
+from failover.cli.git_secrets import KEY_FILES, ignore_patterns
 from failover.cli.membership.application_names import ProposedName, propose_names
 from failover.cli.membership.application_probe import ProposedProbe, Routes, propose_probes
 from failover.cli.membership.application_workloads import (
@@ -41,6 +42,7 @@ from failover.model.errors import TargetError
 from failover.model.policy import ClusterEntry, WorkloadRef
 from failover.model.text import join_abbreviated, one_line
 from failover.policy import load
+from failover.policy.fields import NAME_PATTERN
 from failover.policy.yaml_writer import flow_yaml
 
 FLEET = (
@@ -129,7 +131,13 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
             "each cluster needs its own address: write `--endpoint service/NAMESPACE/NAME`, or omit the option "
             "and run `failover join CONTEXT --endpoint ADDRESS` for each cluster afterwards",
         )
-    name = fleet or re.sub(r"[^a-z0-9]+", "-", socket.gethostname().lower()).strip("-")[:40] or "fleet"
+    name = fleet or _default_name(folder, contexts[0], wanted.kubeconfig)
+    if not re.fullmatch(NAME_PATTERN, name):
+        raise Stop(
+            exit_codes.USAGE,
+            f"--fleet: {name!r} is not a valid name: use lower-case letters, digits, - and . (at most 63 characters)",
+        )
+    place = place_of_new_fleet(place, name)
     if not wanted.endpoint:
         wanted = replace(wanted, endpoints=_endpoints(contexts, wanted))
     if needs_preview(wanted):
@@ -146,6 +154,9 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
             if example and (folder / example).is_dir():
                 (folder / example).rmdir()
         raise
+    finally:
+        if (folder / "fleet.yaml").exists():
+            ignore_patterns(folder, KEY_FILES)
     try:
         applications, left_out, routes = _survey(contexts, wanted, example)
     except TargetError as error:
@@ -163,7 +174,7 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
     render.line(
         "\n"
         f"{folder} holds the "
-        f"policies{'' if fleet else f' of fleet {name}, named after this machine (--fleet sets a different name)'}. "
+        f"policies{'' if fleet else f' of fleet {name}, named after this folder (--fleet sets a different name)'}. "
         "Next:"
     )
     render.command(f"failover deploy {example}" if example else "failover validate --live", indent="  ")
@@ -178,6 +189,22 @@ def init(place: Place, contexts: list[str], wanted: JoinOptions, *, fleet: str, 
     _print_probe_summary(found)
     _print_names(names)
     _print_left_out(left_out)
+
+
+def _default_name(folder: Path, context: str, kubeconfig: str) -> str:
+    """The working folder's name, with a suffix from the first cluster's address and CA, such as `production-3fa9c1`.
+
+    A cluster is in only one fleet, so the name is unique. It is not random, because a repeated `init` must arrive at the same
+    name, such as after an administrator has granted the permissions.
+    """
+    cluster = context
+    with suppress(TargetError, ValueError):  # `join` says what is wrong with this context
+        config = owners_config(kubeconfig, context)
+        cluster = config.server + config.ca_pem
+    path = folder.resolve()
+    own_name = path.parent.name if path.name == "policies" else path.name
+    words = re.sub(r"[^a-z0-9]+", "-", own_name.lower())[:20].strip("-") or "fleet"
+    return f"{words}-{hashlib.sha256(cluster.encode()).hexdigest()[:6]}"
 
 
 def _preview(

@@ -19,6 +19,7 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.membership.files import kubeconfig_folder, read_join_notes, write_atomically, write_private
 from failover.cli.membership.fleet_state import FleetState
+from failover.cli.own_fleet import claim_state
 from failover.kube.apply.checks import served_plurals
 from failover.kube.connection.config import token_claims
 from failover.kube.connection.kubeconfig import read_config
@@ -114,6 +115,32 @@ class JoiningCluster:
         )
 
 
+def refuse_mixing_fleets(member: JoiningCluster, found: NodeLocation, *, is_first: bool) -> None:
+    """Raises LocalFault if the cluster, or the place of its kubeconfig, is another fleet's. `is_first`: the fleet is empty."""
+    if member.place.fleet and found.fleet not in ("", None, member.place.fleet.name):
+        raise LocalFault(
+            f"the cluster belongs to the fleet {found.fleet!r}. After removing it from that fleet, run `kubectl "
+            f"--context {shlex.quote(member.context)} delete serviceaccount --namespace failover failover`"
+        )
+    noted = {
+        file: uid
+        for file in sorted(member.kubeconfig.parent.glob("*.yaml"))
+        if (uid := read_join_notes(file).get("uid"))
+    }
+    if member.wanted.rebuilt or not noted:
+        return
+    if noted.get(member.kubeconfig, found.uid) != found.uid:
+        other = member.kubeconfig
+    elif is_first and found.uid not in noted.values():
+        other = next(iter(noted))
+    else:
+        return
+    raise LocalFault(
+        f"a fleet with this name or state directory exists on this machine: {other} leads to another cluster. "
+        "Give a second fleet its own name (`init --fleet`) and state directory. If that cluster is gone, delete the file"
+    )
+
+
 async def grant_permissions(
     member: JoiningCluster,
     found: NodeLocation,
@@ -125,11 +152,7 @@ async def grant_permissions(
     `refused`: the error if starting the responder needs an administrator. Raises Stop, TargetError.
     """
     cluster, name, fleet = member.cluster, ClusterName(member.name), result.policy.fleet.name
-    if found.fleet not in ("", None, fleet):
-        raise LocalFault(
-            f"the cluster belongs to the fleet {found.fleet!r}. After removing it from that fleet, run `kubectl "
-            f"--context {shlex.quote(member.context)} delete serviceaccount --namespace failover failover`"
-        )
+    refuse_mixing_fleets(member, found, is_first=len(result.policy.fleet.clusters) == 1)
     deployed, pushed = member.fleet.deployed, member.fleet.pushed
     sources = [result, _with_new_cluster(name, pushed, result.policy)] if pushed else [result]
     coming = [one for source in sources for one in source.manifests.values() if name in one.clusters]
@@ -333,6 +356,9 @@ def _write_kubeconfig(member: JoiningCluster, uid: str, user: dict[str, Any]) ->
     file, before = member.kubeconfig, read_join_notes(member.kubeconfig)
     wanted = yaml.safe_load(kubeconfig_of(member.cluster.config, "", uid, member.context))
     wanted["users"][0]["user"] = user
+    if member.place.fleet is not None:
+        wanted[EXTENSIONS][0]["extension"]["fleet"] = member.place.fleet.name
+    claim_state(member.place.state, member.place.fleet)
     if not before:
         write_private(file, yaml.safe_dump(wanted, sort_keys=False))
         return

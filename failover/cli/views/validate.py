@@ -45,6 +45,8 @@ def write_validation(found: dict[str, Any], policy: Policy) -> None:
     for item in found["metrics"]:
         render.paragraph(f"metrics of {item['application']} in {item['cluster']}: {item['sentence']}")
     write_live_problems(found["live"])
+    for text in found.get("trackedSecrets", ()):
+        render.paragraph(text)
 
 
 def write_live_problems(rows: list[dict[str, Any]]) -> None:
