@@ -190,7 +190,7 @@ class UserApi:
             only_views = all(each.role is Role.VIEWER for each in sender.users)
             fields = await body_of(request, api.SMALL_BYTES if only_views else route.bytes_max)
             return await self._controller.remote.execute(
-                sender.users, route, known_fields(fields, route), request_id
+                sender.users, route, known_fields(fields, route), request_id, sender.identity
             )
         except NotLeader as error:
             raise type(error)(str(error), holder=await self._leader()) from None

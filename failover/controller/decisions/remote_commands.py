@@ -18,6 +18,7 @@ from failover.controller.state.context import Context
 from failover.model import api
 from failover.model.codec import digest
 from failover.model.errors import Conflict, NotLeader, NotPermitted, Refused, StandsBy, StoreError, UsageError
+from failover.model.issuer import SignedInIdentity
 from failover.model.journal import RequestAnswered
 from failover.model.user import User
 from failover.model.values import replace
@@ -37,12 +38,17 @@ class RemoteCommands:
         self._tasks: dict[RequestKey, tuple[str, asyncio.Task[api.Data]]] = {}
 
     async def execute(
-        self, users: Sequence[User], route: api.Route[Any], fields: api.Data, request_id: str
+        self,
+        users: Sequence[User],
+        route: api.Route[Any],
+        fields: api.Data,
+        request_id: str,
+        identity: SignedInIdentity | None = None,
     ) -> api.Data:
         """Authorize and execute a remote command. Raises NotLeader, NotPermitted, and the command's errors.
 
         `users`: the sender's grants that allow the route. `fields`: the request as received, whose digest identifies a
-        retry.
+        retry. `identity`: the sender's session, if any.
         """
         request, user = read_request(route, fields), users[0]
         try:
@@ -51,7 +57,7 @@ class RemoteCommands:
         except NotLeader as error:
             raise StandsBy(str(error), holder="") from None
         if not route.changes:
-            reader = Caller(actor=user.name, reads_only=readable_applications(users))
+            reader = Caller(actor=user.name, reads_only=readable_applications(users), identity=identity)
             return await self._by_one_grant(users, route, request, reader)
         mark = await asyncio.to_thread(
             digest, {**_without_secrets(fields), "verb": route.name, "actor": user.name}
@@ -61,21 +67,27 @@ class RemoteCommands:
             blank = RequestAnswered(
                 request=request_id, actor=user.name, verb=route.name, digest=mark, answer=""
             )
-            self._tasks[key] = (mark, asyncio.ensure_future(self._execute_once(users, route, request, blank)))
+            once = self._execute_once(users, route, request, blank, identity)
+            self._tasks[key] = (mark, asyncio.ensure_future(once))
             self._tasks[key][1].add_done_callback(lambda task: self._forget(key, task))
         first, task = self._tasks[key]
         _require_same(first, mark)
         return await asyncio.shield(task)  # it goes on if the connection is cut
 
     async def _execute_once(
-        self, users: Sequence[User], route: api.Route[Any], request: api.Request, blank: RequestAnswered
+        self,
+        users: Sequence[User],
+        route: api.Route[Any],
+        request: api.Request,
+        blank: RequestAnswered,
+        identity: SignedInIdentity | None,
     ) -> api.Data:
         """Execute the command and journal its answer (the receipt), or return the recorded answer if this is a retry.
 
         `blank` is the receipt without its answer.
         """
         context, key = self._context, (blank.actor, blank.request)
-        caller = Caller(actor=blank.actor, brief=True, blank_receipt=blank)
+        caller = Caller(actor=blank.actor, brief=True, blank_receipt=blank, identity=identity)
         require_leader(self._context)
         if (known := context.journal.receipts.known.get(key)) is not None:
             _require_same(known[0].digest, blank.digest)
