@@ -30,6 +30,7 @@ from failover.model.values import replace
 from failover.planner.databases.surviving import lost_writers
 from failover.planner.desired.policy_updates import Unlisted
 from failover.planner.fleet_view import FleetView, view_fleet
+from failover.planner.obstacles import name_obstacles
 from failover.planner.placement.eligibility import last_resorts, target_refusals
 from failover.planner.placement.plan_capacity import usable_capacity
 from failover.planner.planning import combined_domain
@@ -154,6 +155,7 @@ class Forecaster:
         for obstacle in (
             *(api_outage_risks(fleet, lost) if whole_region else ()),
             *takeover_obstacles(fleet.policy, self._controllers, lost),
+            *_unmoved_clients(fleet, lost),
             *_unknown_requests(fleet, lost),
             *_unread_workloads(fleet, lost),
             *(obstacle for finding in takeovers for obstacle in finding.obstacles()),
@@ -225,6 +227,14 @@ class Forecaster:
             clients={own.application.name: own.clients.percents for own in touched if own.clients.percents},
             needs=run.needs,
         )
+
+
+def _unmoved_clients(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Obstacle]:
+    """Yields the obstacles of DNS names that would keep clients in the lost clusters."""
+    for application in fleet.policy.applications:
+        for obstacle in fleet.once(name_obstacles, application):
+            if not obstacle.keeps.isdisjoint(lost):
+                yield Obstacle(application=application.name, sentence=obstacle.sentence, certain=True)
 
 
 def _unknown_requests(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Obstacle]:

@@ -1,6 +1,6 @@
 """Finds, for `failover survivability`, why the clusters that take over may not serve although the replicas fit.
 
-A delivery tool or KEDA may revert their counts. A standby may have another release, or one that has never run there. Their registry may
+An obstacle (`model/obstacles.py`) or KEDA may keep their counts low. A standby may have another release, or one that has never run there. Their registry may
 be in the lost region, and a workload that the policy does not protect stays behind.
 """
 
@@ -9,14 +9,12 @@ from collections.abc import Collection, Iterator, Sequence
 from enum import Enum, auto
 
 from failover.forecast.outcome import Obstacle
-from failover.model.delivery import Certainty, Tool
-from failover.model.holds import HoldAbility
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.image_history import RELEASE_TAKES
 from failover.model.images import is_registry_in, parse_container_image
 from failover.model.inventory import WorkloadState
+from failover.model.obstacles import Likelihood
 from failover.model.policy import Application, WorkloadRef
-from failover.model.reverts import would_be_reverted
 from failover.model.text import join_abbreviated, short_duration
 from failover.model.values import replace, value_type
 from failover.planner.desired.policy_updates import Unlisted
@@ -29,15 +27,8 @@ from failover.planner.desired.served_release import (
 )
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
+from failover.planner.obstacles import ReplicaObstacle, replica_obstacles
 from failover.planner.together.groups import groups_of
-
-REVERTING = {
-    Tool.ARGO_CD: "Argo CD",
-    Tool.FLUX_KUSTOMIZE: "Flux",
-    Tool.FLUX_HELM: "an upgrade or drift correction of the HelmRelease",
-    Tool.HELM: "a `helm upgrade`",
-}
-SELF_HEALING = (Tool.ARGO_CD, Tool.FLUX_KUSTOMIZE)
 
 
 class TakeoverAnswer(Enum):
@@ -47,6 +38,13 @@ class TakeoverAnswer(Enum):
     UNKNOWN = auto()
     UNCERTAIN = auto()
     UNPROVEN = auto()
+
+
+ANSWERS = {
+    Likelihood.CERTAIN: TakeoverAnswer.NO,
+    Likelihood.UNKNOWN: TakeoverAnswer.UNKNOWN,
+    Likelihood.SUSPECTED: TakeoverAnswer.UNCERTAIN,
+}
 
 
 @value_type
@@ -89,10 +87,8 @@ class Takeovers:
         self._risks: list[tuple[PlacementRequest, dict[ClusterName, Risks]]] = []
         self._regions = sorted(set(fleet.policy.fleet.region_of.values()))
         for case in _cases(fleet, targets):
-            if any(
-                state.images or state.delivery or (state.autoscaler and state.autoscaler.delivery)
-                for _, state in case.candidates.values()
-            ):
+            has_images = any(state.images for _, state in case.candidates.values())
+            if has_images or fleet.once(replica_obstacles, case.application):
                 found = {
                     name: list(self._risks_in(case, name, state))
                     for name, (_, state) in case.candidates.items()
@@ -159,8 +155,9 @@ class Takeovers:
         self, case: PlacementRequest, cluster: ClusterName, state: WorkloadState
     ) -> Iterator[tuple[TakeoverRisk, str]]:
         fleet, application = self._fleet, case.application
-        if risk := _reverted(fleet, cluster, state):
-            yield risk, str(state.ref)
+        for obstacle in fleet.once(replica_obstacles, application):
+            if (obstacle.cluster, obstacle.workload) == (cluster, state.ref):
+                yield _risk_of(obstacle), str(state.ref)
         for registry in dict.fromkeys(parse_container_image(image).registry for _, image in state.images):
             for region in (
                 one
@@ -201,21 +198,9 @@ def _counted_by_cluster(fleet: FleetView, application: Application) -> frozenset
     return frozenset(ref for group in groups_of(fleet, application) for ref in group.each)
 
 
-def _reverted(fleet: FleetView, cluster: ClusterName, state: WorkloadState) -> TakeoverRisk | None:
-    seen = fleet.inventories.get(cluster)
-    if (
-        seen is None
-        or (found := would_be_reverted(seen, state, fleet.policy.fleet.replicas_ignored_by)) is None
-    ):
-        return None
-    answer = TakeoverAnswer.UNKNOWN if seen.holds.ability is HoldAbility.UNKNOWN else TakeoverAnswer.NO
-    if found.evidence is not Certainty.NAMED or found.tool not in SELF_HEALING:
-        answer = TakeoverAnswer.UNCERTAIN
-    return TakeoverRisk(
-        answer=answer,
-        before=f"{REVERTING[found.tool]} {'would' if answer is TakeoverAnswer.NO else 'may'} revert the replica count of ",
-        after=f" in {cluster}: `failover validate --live` shows the remedy",
-    )
+def _risk_of(obstacle: ReplicaObstacle) -> TakeoverRisk:
+    before, _, after = obstacle.sentence.partition(str(obstacle.workload))
+    return TakeoverRisk(answer=ANSWERS[obstacle.likelihood], before=before, after=after)
 
 
 def _standby_risks(

@@ -7,7 +7,7 @@ To add an obstacle, add its kind here. If only a check of a zone or cluster can 
 `PermissionProblem.defeats`. Then add a case to `tests/controller/test_obstacles.py`.
 """
 
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 
 from failover.model.values import value_type
 
@@ -33,10 +33,15 @@ class ObstacleKind(StrEnum):
     UNMOVED_RECORD = "unmoved-record"
     """A record that no run changes, such as an HTTPS record, leads clients of the DNS name to a cluster."""
 
-    @property
-    def is_about_replicas(self) -> bool:
-        """Whether it lies in a cluster. The others lie in a zone."""
-        return self in (ObstacleKind.REVERTED_REPLICAS, ObstacleKind.SCALING_REFUSED)
+
+class Likelihood(Enum):
+    """Only a certain obstacle refuses a move, or appears in the status."""
+
+    CERTAIN = auto()
+    UNKNOWN = auto()
+    """A fact could not be read, and the answer depends on it. The forecast is `unknown`."""
+    SUSPECTED = auto()
+    """The forecast mentions it, and keeps its answer."""
 
 
 @value_type

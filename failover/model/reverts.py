@@ -2,39 +2,43 @@
 
 from collections.abc import Collection
 
-from failover.model.delivery import Certainty, Delivery
-from failover.model.holds import hold_name
+from failover.model.delivery import Certainty, Delivery, Tool
+from failover.model.holds import HoldAbility, hold_name
 from failover.model.inventory import ClusterInventory, WorkloadState
+from failover.model.obstacles import Likelihood
+from failover.model.values import value_type
+
+SELF_HEALING = (Tool.ARGO_CD, Tool.FLUX_KUSTOMIZE)
+"""They apply their manifests by themselves. Helm writes only when somebody releases."""
 
 
-def reverts_replicas(
+@value_type
+class Revert:
+    """A count that a tool would set back: the workload's own or, with `autoscaler`, the limits of that autoscaler."""
+
+    delivery: Delivery
+    likelihood: Likelihood
+    autoscaler: str = ""
+
+
+def reverts_of(
     inventory: ClusterInventory, state: WorkloadState, ignoring: Collection[str] = ()
-) -> Delivery | None:
-    """The tool that would revert the workload's own count, unless the cluster can hold that count."""
-    if (
-        state.delivery is None
-        or state.delivery.tool in ignoring
-        or inventory.holds.can_hold(hold_name(state.ref))
-    ):
-        return None
+) -> list[Revert]:
+    """The counts that the cluster cannot hold. `ignoring`: tools that the policy declares to leave counts alone."""
+    scaler, delivered = state.autoscaler, list[tuple[Delivery, str]]()
     # A chart with an autoscaler usually leaves the replicas out.
-    return state.delivery if state.autoscaler is None or state.delivery.evidence is Certainty.NAMED else None
+    if state.delivery is not None and (scaler is None or state.delivery.evidence is Certainty.NAMED):
+        delivered.append((state.delivery, ""))
+    if scaler is not None and scaler.delivery is not None:
+        delivered.append((scaler.delivery, scaler.name))
+    return [
+        Revert(delivery=delivery, likelihood=_likelihood(inventory, delivery), autoscaler=autoscaler)
+        for delivery, autoscaler in delivered
+        if delivery.tool not in ignoring and not inventory.holds.can_hold(hold_name(state.ref, autoscaler))
+    ]
 
 
-def reverts_limits(
-    inventory: ClusterInventory, state: WorkloadState, ignoring: Collection[str] = ()
-) -> Delivery | None:
-    """The tool that would revert the limits of the workload's autoscaler, unless the cluster can hold them."""
-    scaler = state.autoscaler
-    if scaler is None or scaler.delivery is None or scaler.delivery.tool in ignoring:
-        return None
-    return None if inventory.holds.can_hold(hold_name(state.ref, scaler.name)) else scaler.delivery
-
-
-def would_be_reverted(
-    inventory: ClusterInventory, state: WorkloadState, ignoring: Collection[str] = ()
-) -> Delivery | None:
-    """The tool that would undo a failover's scaling of this workload. That is certain only if its evidence is `NAMED`, and the
-    cluster's ability to hold counts is not `UNKNOWN`. `ignoring`: tools that the policy declares to leave counts alone.
-    """
-    return reverts_replicas(inventory, state, ignoring) or reverts_limits(inventory, state, ignoring)
+def _likelihood(inventory: ClusterInventory, delivery: Delivery) -> Likelihood:
+    if delivery.evidence is not Certainty.NAMED or delivery.tool not in SELF_HEALING:
+        return Likelihood.SUSPECTED
+    return Likelihood.UNKNOWN if inventory.holds.ability is HoldAbility.UNKNOWN else Likelihood.CERTAIN

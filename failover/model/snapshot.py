@@ -5,7 +5,7 @@ their nodes and workloads (`inventories`), DNS records, cordons, and the effects
 that a cluster runs in normal operation.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import field
 from datetime import datetime
 
@@ -20,7 +20,7 @@ from failover.model.ids import (
     ZoneName,
 )
 from failover.model.image_history import ImageHistories
-from failover.model.inventory import ClusterInventory, Demand
+from failover.model.inventory import ClusterInventory, Demand, PermissionProblem
 from failover.model.members import WithheldValues
 from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Release
 from failover.model.plan import Plan
@@ -195,5 +195,7 @@ class Snapshot:
     """By Prometheus, for the applications that state `requestsPerReplica`."""
     uncovered_names: Mapping[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
     """Empty standby clusters whose certificate does not cover a DNS name of the application, with the reason."""
+    checked_problems: Mapping[str, Sequence[PermissionProblem]] = field(default_factory=dict)
+    """By `zone/NAME` and `cluster/NAME`: the problems that defeat a move, as the latest check found them."""
     step_ledgers: StepLedgers = field(default_factory=dict)
     volumes: VolumeStates = field(default_factory=dict)

@@ -45,6 +45,7 @@ from failover.planner.moves.failing_source import (
     unreachable_sources,
     with_replicas_left,
 )
+from failover.planner.moves.in_vain import refuse_if_in_vain
 from failover.planner.moves.losses import Eligibility, placement_requests
 from failover.planner.moves.prescaling import only_additions
 from failover.planner.moves.relocation import plan_relocation
@@ -180,14 +181,14 @@ def _mark_matching_objects(fleet: FleetView, part: ApplicationSteps) -> Applicat
 
 def _finalize_part(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
     """Splits the steps to respect `sharePerStep` and adds the objects that they need. Refuses the part if data or more clients
-    would be lost.
+    would be lost, or if it is in vain.
     """
     part = without_empty_starts(fleet, part)
     # `with_restores` adds stops, and checks all of them then.
     if not fleet.policy.application(part.plan.application).restored_workloads:
         part = with_claims_kept(fleet, part)
     checked = refuse_if_check_fails(fleet, _with_objects(fleet, split_large_steps(fleet, part)))
-    return refuse_if_more_clients_fail(fleet, checked)
+    return refuse_if_in_vain(fleet, refuse_if_more_clients_fail(fleet, checked))
 
 
 def _with_objects(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:

@@ -7,16 +7,14 @@ It also rehearses the applications' own steps that are marked for it, and checks
 from collections.abc import Iterator, Sequence
 
 from failover.model.codec import digest
-from failover.model.delivery import Certainty
 from failover.model.drills import DrillBegan, DrilledStandby
-from failover.model.holds import HoldAbility
 from failover.model.ids import ClusterName, Domain, StepId
 from failover.model.inventory import WorkloadState
+from failover.model.obstacles import Likelihood
 from failover.model.plan import ApplicationPlan, Placement, Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Mode, Policy, Workload
 from failover.model.reasons import Refusal
-from failover.model.reverts import would_be_reverted
 from failover.model.snapshot import Snapshot
 from failover.model.steps import Phase, ScaleStep, Step, WaitReadyStep
 from failover.model.team_steps import MoveKind, StepMove, StepPlace
@@ -25,6 +23,7 @@ from failover.model.volumes import RecoveryPoint
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.moves.volumes import has_local_data
+from failover.planner.obstacles import replica_obstacles
 from failover.planner.placement.eligibility import target_refusal
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import Builder, Resize, ids
@@ -213,8 +212,8 @@ def _plan_standby(
             lacks.append(f"{workload.ref} is not started, because {why}")
             if data := fleet.snapshot.volumes.get(workload.ref):
                 lacks += filter(None, [data.unrestored_claims(cluster)])
-        elif why := _why_start_fails(fleet, cluster, state):
-            faults.append(f"{workload.ref}: {why}")
+        elif why := _why_start_fails(fleet, application, cluster, state):
+            faults.append(why)
         else:
             starts.append(Resize.of(cluster, state, 1, REASON))
     standby = DrilledStandby(
@@ -240,17 +239,17 @@ def _why_left_stopped(fleet: FleetView, workload: Workload, state: WorkloadState
     return "events start it" if state.autoscaler is not None and state.autoscaler.idles else ""
 
 
-def _why_start_fails(fleet: FleetView, cluster: ClusterName, state: WorkloadState) -> str:
+def _why_start_fails(
+    fleet: FleetView, application: Application, cluster: ClusterName, state: WorkloadState
+) -> str:
     """A tool may wait for minutes before it reverts a count, so a short start would not show it."""
-    inventory = fleet.inventories[cluster]
-    delivery = would_be_reverted(inventory, state)
-    if (
-        delivery
-        and delivery.evidence is Certainty.NAMED
-        and inventory.holds.ability is not HoldAbility.UNKNOWN
-    ):
-        return f"{delivery.tool} would revert its replicas (`failover validate --live` shows the remedy)"
-    return state.unscalable
+    for obstacle in fleet.once(replica_obstacles, application):
+        if (obstacle.cluster, obstacle.workload) == (
+            cluster,
+            state.ref,
+        ) and obstacle.likelihood is Likelihood.CERTAIN:
+            return obstacle.sentence
+    return f"{state.ref}: {state.unscalable}" if state.unscalable else ""
 
 
 def _part(fleet: FleetView, application: Application, starts: list[Resize]) -> ApplicationPlan:

@@ -319,6 +319,8 @@ def _describe_decision(status: Status, request: Condition, *, is_lead: bool) -> 
         return _first_sentence(request.sentence.removeprefix(f"{request.summary}. ")) + "."
     if request.runbook in ("steps", "volumes"):
         return request.doing if is_lead else request.sentence
+    if request.code == "in-vain":
+        return capitalised(request.sentence)
     if request.code == "approval":
         return f"{capitalised(request.summary)}; `{request.commands[0]}` shows its plan."
     halted = next((one["halted"] for one in status["runs"] if one["id"] == request.subject), None)

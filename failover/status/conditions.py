@@ -24,6 +24,7 @@ from failover.status.of_endpoints import (
 from failover.status.of_holds import replica_hold_conditions
 from failover.status.of_metrics import unknown_metrics_conditions
 from failover.status.of_moves import failback_conditions
+from failover.status.of_obstacles import obstacle_conditions
 from failover.status.of_releases import other_release_conditions
 from failover.status.of_rpos import missed_rpo_conditions
 from failover.status.of_space import store_space_conditions
@@ -55,6 +56,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *store_space_conditions(status),
         *of_outages.outage_conditions(status, found, now),
         *zone_refusal_conditions(status),
+        *obstacle_conditions(status),
         *database_conditions(status),
         *late_backup_conditions(status),
         *downtime_conditions(status, now),

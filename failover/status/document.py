@@ -580,6 +580,19 @@ class NotifierRow(TypedDict):
     warning: str
 
 
+class ObstacleRow(TypedDict):
+    """A fault that certainly defeats a move of these applications. `sentence` is about the first.
+
+    `place`: `zone/NAME` or `cluster/NAME`. `lost`: the lost clusters whose failover it defeats now.
+    """
+
+    kind: str
+    place: str
+    applications: list[str]
+    sentence: str
+    lost: list[str]
+
+
 class Status(TypedDict):
     """The whole document. The code that reads it adds `age_s`, `conditions`, and `controller` (`acting`, or the controller's
     problem).
@@ -628,6 +641,7 @@ class Status(TypedDict):
     drills: NotRequired[Drills]
     differences: NotRequired[list[DifferenceRow]]
     unlisted: NotRequired[list[UnlistedRow]]
+    obstacles: NotRequired[list[ObstacleRow]]
     moves: NotRequired[list[MoveRow]]
     owed: NotRequired[list[Pending]]
     survivability: Details | None

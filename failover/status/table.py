@@ -543,6 +543,12 @@ TABLE: Mapping[str, ConditionKind] = {
     "holds-orphaned": ConditionKind(
         WARN, Rank.DIFFERENCE, TASK, "replicas-held", "replica counts are held that no failback will release"
     ),
+    "obstacle": ConditionKind(
+        WARN, Rank.BLIND, TASK, "obstacles", "a failover of {applications} would be in vain", forecast=True
+    ),
+    "in-vain": ConditionKind(
+        PAGE, Rank.WAITS, TASK, "obstacles", part=CausePart.RESPONSE, person=PersonNeeded.SEPARATELY
+    ),
     "holds-broken": ConditionKind(
         WARN, Rank.BLIND, TASK, "replicas-held", "cluster {subject} cannot hold replica counts"
     ),

@@ -290,7 +290,7 @@ def test_a_tool_that_is_known_to_revert_the_count_fails_it_without_a_start() -> 
         read, argo = south.state, Delivery(tool=Tool.ARGO_CD, source="shop", evidence=Certainty.NAMED)
         south.state = lambda ref: replace(read(ref), delivery=argo)
         await say(fleet, "drill-run")
-        assert "argo-cd would revert" in await fleet.ends_unnoticed(DrillOutcome.FAILED)
+        assert "Argo CD would revert" in await fleet.ends_unnoticed(DrillOutcome.FAILED)
         assert not fleet.runs()
 
     play(story)

@@ -51,6 +51,7 @@ async def test_a_primary_that_refuses_updates_is_named_before_and_at_the_change(
     faulty.faults(0).refuse_updates = True
     problems = await zone.check([(SHOP_EAST.name, "A")])
     assert any("refuses updates" in problem.sentence for problem in problems)
+    assert [scope.kind for problem in problems for scope in problem.defeats] == ["updates-refused"]
     with pytest.raises(Rejected, match="REFUSED"):
         await zone.change(who.permit(), who.change("plan-1", (None, SHOP_EAST)))
 

@@ -11,6 +11,7 @@ import pytest
 from failover.dnszones.adapter import ZoneAdapter
 from failover.dnszones.address_hints import with_addresses
 from failover.dnszones.neighbours import RecordValues, ZonePolicyContext, findings
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 from failover.model.records import RecordType
 
 from .worlds import SHOP, World, Writer, create, record, until_effective
@@ -71,6 +72,8 @@ def test_what_stands_beside_a_name_is_told(records: RecordValues, stays: bool | 
     found = findings([SHOP_A], records, AROUND, "example.test.")
     assert [item.stays for item in found] == ([] if stays is None else [stays])
     assert words in "".join(item.sentence for item in found)
+    if (SHOP_A[0], "AAAA") not in records:
+        assert [item.defeats.subject for item in found if item.defeats] == ([SHOP_A[0]] if stays else [])
 
 
 def test_names_below_a_wildcard_that_it_does_not_answer_for() -> None:
@@ -79,6 +82,9 @@ def test_names_below_a_wildcard_that_it_does_not_answer_for() -> None:
     assert [item.stays for item in found] == [False, True]
     assert "shop.example.test." in found[0].sentence, "the fence of `shop` makes this name exist"
     assert re.search(r"blue\.example\.test\. A [a-z ]*to east", found[1].sentence)
+    assert found[1].defeats == ObstacleScope(
+        kind=ObstacleKind.UNMOVED_RECORD, subject=wild[0][0], clusters=("east",)
+    )
 
 
 def test_hints_follow_the_addresses_of_their_own_name_only() -> None:

@@ -82,6 +82,7 @@ async def test_a_protected_record_set_fails_the_check_and_its_change_is_rejected
     route53.fake.protected.add(SHOP_A)
     (problem,) = await zone.check([SHOP_A])
     assert "record set protection" in problem.sentence
+    assert [(scope.kind, scope.subject) for scope in problem.defeats] == [("updates-refused", SHOP_A[0])]
     assert not problem.warning
     before = route53.fake.requests
     with pytest.raises(Rejected, match="protection"):

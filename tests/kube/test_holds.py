@@ -27,7 +27,7 @@ from failover.model.errors import FencedOff
 from failover.model.holds import HoldAbility, ReplicaHolds, hold_name
 from failover.model.ids import Epoch
 from failover.model.policy import WorkloadRef
-from failover.model.reverts import would_be_reverted
+from failover.model.reverts import reverts_of
 from failover.model.steps import ScaleField
 from failover.policy import load
 from failover.rendering import releases
@@ -117,7 +117,7 @@ def admin(
     made.kubectl(f"create service loadbalancer door --tcp={ingress_port}")
     address = json.dumps({"status": {"loadBalancer": {"ingress": [{"ip": "127.0.0.1"}]}}})
     made.kubectl(f"patch service door --subresource=status --type=merge --patch='{address}'")
-    said = made.failover("init solo --fleet corp --region north --hold-replicas --endpoint service/shop/door")
+    said = made.failover("init solo --fleet corp --region north --endpoint service/shop/door")
     assert "cannot hold" not in said
     assert "probe passes from this machine" in said
     workloads = [{"kind": "Deployment", "namespace": "shop", "name": "web"}]
@@ -130,7 +130,7 @@ def admin(
         workloads=workloads,
     )
     (made.folder / "policies/shop.yaml").write_text(json.dumps(shop))
-    made.failover("join solo")
+    assert "holds replica counts" in made.failover("join solo")
     return made
 
 
@@ -158,7 +158,7 @@ async def test_a_count_holds_while_an_image_goes_through_and_then_is_gits_again(
     admin: Admin, cluster: KubeCluster, how: str, count: int
 ) -> None:
     seen = await cluster.inventory([WEB])
-    assert would_be_reverted(seen, seen.workloads[0]) is None
+    assert not reverts_of(seen, seen.workloads[0])
     assert (await hold(cluster)).is_held(hold_name(WEB))
     await cluster.scale(permit(), change(seen.workloads[0], count, ""))
     for in_git in (2, None, 4):
@@ -273,7 +273,7 @@ async def test_without_the_config_map_every_write_passes(admin: Admin, cluster: 
     eventually(lambda: admin.sync(deployment(3))["replicas"] == 3)
     seen = await cluster.inventory([WEB])
     assert seen.holds.ability is HoldAbility.BROKEN
-    assert would_be_reverted(seen, seen.workloads[0]) is not None
+    assert reverts_of(seen, seen.workloads[0])
     admin.kubectl("create configmap failover-fence --namespace=failover")
 
 

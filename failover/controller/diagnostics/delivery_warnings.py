@@ -18,7 +18,8 @@ from failover.model.autoscaler_names import SCALED_OBJECT, autoscaler_text, limi
 from failover.model.delivery import Certainty, Delivery, Tool
 from failover.model.holds import HoldAbility
 from failover.model.inventory import ClusterInventory, PermissionProblem
-from failover.model.reverts import reverts_limits, reverts_replicas
+from failover.model.obstacles import Likelihood, ObstacleKind, ObstacleScope
+from failover.model.reverts import reverts_of
 from failover.model.values import value_type
 
 TOOL_TERMS = {
@@ -48,13 +49,14 @@ class _RevertedObject:
     name: str
     kind: ScaledKind
     delivery: Delivery
+    defeats: tuple[ObstacleScope, ...]
 
 
 def revert_warnings(
     seen: ClusterInventory, ignoring: Collection[str], *, serves_holds: bool | None
 ) -> Iterator[PermissionProblem]:
     """A warning for each workload and autoscaler. `serves_holds`: whether the API server could hold counts; None if unknown."""
-    found = [one for one in _reverted(seen) if one.delivery.tool not in ignoring]
+    found = list(_reverted(seen, ignoring))
     kinds = [*USUAL_KINDS, *sorted({one.kind for one in found} - set(USUAL_KINDS))]
     for one in found:
         tool, field = one.delivery.tool, one.kind.fields[0]
@@ -70,21 +72,25 @@ def revert_warnings(
             snippet=ignore_rule(tool, kinds) if serves_holds is False else "",
             cause=f"where a manifest sets the replica count, {name} would revert a failover {when}. {remedy}",
             subject=one.name,
+            defeats=one.defeats,
         )
 
 
-def _reverted(seen: ClusterInventory) -> Iterator[_RevertedObject]:
+def _reverted(seen: ClusterInventory, ignoring: Collection[str]) -> Iterator[_RevertedObject]:
     for state in seen.workloads:
-        ref, scaler = state.ref, state.autoscaler
-        if delivery := reverts_replicas(seen, state):
-            kind = ScaledKind(group=ref.api.group, kind=ref.object_kind, fields=(ref.api.field,))
-            yield _RevertedObject(name=str(ref), kind=kind, delivery=delivery)
-        if scaler is not None and (delivery := reverts_limits(seen, state)):
-            of_keda = ScaledKind(group=GROUP, kind=KIND, fields=limit_fields(scaler.name))
-            kind = of_keda if scaler.name.startswith(SCALED_OBJECT) else AUTOSCALER
-            yield _RevertedObject(
-                name=autoscaler_text(ref.namespace, scaler.name), kind=kind, delivery=delivery
+        ref = state.ref
+        for revert in reverts_of(seen, state, ignoring):
+            name, kind = (
+                str(ref),
+                ScaledKind(group=ref.api.group, kind=ref.object_kind, fields=(ref.api.field,)),
             )
+            if revert.autoscaler:
+                name, kind = autoscaler_text(ref.namespace, revert.autoscaler), AUTOSCALER
+            if revert.autoscaler.startswith(SCALED_OBJECT):
+                kind = ScaledKind(group=GROUP, kind=KIND, fields=limit_fields(revert.autoscaler))
+            scope = ObstacleScope(kind=ObstacleKind.REVERTED_REPLICAS, subject=str(ref))
+            defeats = (scope,) if revert.likelihood is Likelihood.CERTAIN else ()
+            yield _RevertedObject(name=name, kind=kind, delivery=revert.delivery, defeats=defeats)
 
 
 def _rule_remedy(tool: Tool) -> str:

@@ -38,6 +38,7 @@ from failover.model.drills import (
 from failover.model.errors import Refused, UsageError
 from failover.model.ids import Domain, VantageName
 from failover.model.journal import Entry, RunState
+from failover.model.obstacles import IN_VAIN
 from failover.model.plan import Plan, RunKind
 from failover.model.reasons import DELETES_CLAIMS, STARTS_EMPTY, Refusal
 from failover.model.text import join_abbreviated, one_line
@@ -48,9 +49,10 @@ from failover.status.of_controllers import standby_problems
 
 Execute = Callable[[api.Route[Any], Any, Caller], Awaitable[api.Data]]
 SENTENCE_MAX = 1000
-DATA_CAUSES = {
+STAYING_CAUSES = {
     STARTS_EMPTY: "no other cluster has the data on its volumes",
     DELETES_CLAIMS: "a scale-down would delete its volume claims (`whenScaled: Delete`)",
+    IN_VAIN: "its move would be in vain (`failover validate --live` says why)",
 }
 
 
@@ -228,7 +230,7 @@ class DrillCommands:
             else self.execute(api.PLAN, api.Planning(**_drain_request(began)), planner)
         )
         plan: Plan = from_plain(Plan, answer["plan"])
-        if not plans and (staying := _staying_with_data(plan, moves)):
+        if not plans and (staying := _staying(plan, moves)):
             # One such application must not keep the drill from testing the others.
             others = tuple(name for name in moves if name not in staying)
             stays = (*began.stays, *staying.values())
@@ -290,14 +292,14 @@ def _drain_request(began: DrillBegan) -> api.Data:
     return {**drill_request_fields(began), "keep_running": began.drill.how is DrillMethod.TRAFFIC}
 
 
-def _staying_with_data(plan: Plan, moves: Collection[str]) -> dict[str, str]:
-    """The applications among `moves` that the drain cannot move without losing data, each with a sentence."""
+def _staying(plan: Plan, moves: Collection[str]) -> dict[str, str]:
+    """The applications among `moves` that the drain cannot move, or only by losing data, each with a sentence."""
     return {
-        part.application: f"{part.application} stayed, because {DATA_CAUSES[refusal.code]}"
+        part.application: f"{part.application} stayed, because {STAYING_CAUSES[refusal.code]}"
         for part in plan.applications
         if part.application in moves
         for refusal in (part.left_out, *part.held_back)
-        if refusal is not None and refusal.code in DATA_CAUSES
+        if refusal is not None and refusal.code in STAYING_CAUSES
     }
 
 

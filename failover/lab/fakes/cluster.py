@@ -56,6 +56,7 @@ from failover.model.objects import (
     Readiness,
     WantedObject,
 )
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 from failover.model.permit import Permit
 from failover.model.policy import WorkloadRef
 from failover.model.steps import ScaleField
@@ -176,6 +177,9 @@ class InMemoryCluster:
         return bool(found.placed or found.stopping)
 
     async def scale(self, permit: Permit, change: ScaleChange) -> WorkloadState:
+        if change.workload in self._world.faults.denies_scaling:
+            await self._reach()
+            raise Rejected(f"{self.name}: an admission policy denies the request", target=self.name)
         return await self._write(permit, change.cluster_uid, lambda: self._apply_scale(permit, change))
 
     async def restart(self, permit: Permit, change: RestartChange) -> None:
@@ -410,6 +414,15 @@ class InMemoryCluster:
             )
             for ref in missing
         ]
+        problems += (
+            PermissionProblem(
+                target=self.name,
+                sentence=f"refuses to scale {ref}: an admission policy denies the request",
+                defeats=(ObstacleScope(kind=ObstacleKind.SCALING_REFUSED, subject=str(ref)),),
+            )
+            for ref in self._world.faults.denies_scaling
+            if ref in workloads
+        )
         if fence and not self._world.fence_installed:
             problems.append(PermissionProblem(target=self.name, sentence="the admission policy is missing"))
         return tuple(problems)

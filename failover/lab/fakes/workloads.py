@@ -72,6 +72,7 @@ class ClusterFaults:
     * `throttle`: this many requests get a 429.
     * `lose_answers`: this many writes are applied but not answered.
     * `conflicts`: this many writes find a newer version.
+    * `denies_scaling`: an admission policy rejects every change of these workloads' replicas.
     * `never_ready`: new pods do not become ready.
     * `no_node`: the selector of new pods matches no node, regardless of free capacity.
     """
@@ -81,6 +82,7 @@ class ClusterFaults:
     throttle: int = 0
     lose_answers: int = 0
     conflicts: int = 0
+    denies_scaling: tuple[WorkloadRef, ...] = ()
     never_ready: bool = False
     no_node: bool = False
     slow_s: float = 0.0

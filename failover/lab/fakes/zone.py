@@ -17,6 +17,8 @@ from typing import Any
 from failover.dnszones.change_rules import refuse_unsafe_change
 from failover.dnszones.http.api_readback import ApiReadBack, ChangeProgress
 from failover.dnszones.http.listing import ListedNames
+from failover.dnszones.live_check import as_zone_problems, refused_updates
+from failover.dnszones.neighbours import NameFinding, ZonePolicyContext, findings
 from failover.dnszones.rfc2136.update_message import ATOMIC_NAMES
 from failover.dnszones.steering.routing_records import RoutingRecord
 from failover.dnszones.steering.steered_sets import Steering
@@ -82,7 +84,8 @@ class ZoneWorld:
 
     `servers`: the name servers in the policy's order; the first is the primary. `strand`: how many of the next changes are
     accepted but reach no server until a further change, as can happen at a provider with an API. `unhealthy`: the set
-    identifiers of the routing records whose targets the provider finds unhealthy.
+    identifiers of the routing records whose targets the provider finds unhealthy. `other_records`: those that only
+    `check` looks at, such as another tool's TXT record.
     """
 
     def __init__(self, zone: Zone, clock: Clock) -> None:
@@ -95,6 +98,7 @@ class ZoneWorld:
         self.strand = 0
         self.resolvers_keep_s = 0.0
         self.unhealthy: set[str] = set()
+        self.other_records: dict[RecordKey, tuple[str, ...]] = {}
         self._undelivered: Version | None = None
         self._versions = [Version(serial=1, since_mono=float("-inf"), record_sets={}, fences={})]
         self._update_times: list[float] = []
@@ -234,6 +238,7 @@ class InMemoryZone:
         self._keys: dict[tuple[str, str], RecordKey] = {}
         """Names and types that were asked for, in the zone's spelling: parsing a name costs more than the rest of a read."""
         self._listing = ListedNames(others=Steering(zone=self.name))
+        self._around = ZonePolicyContext()
         self._api = ApiReadBack(
             self._zone.provider, mono=lambda: self._clock.now().mono, progress=_settled, read=self._read_again
         )
@@ -241,6 +246,7 @@ class InMemoryZone:
     def follow(self, policy: Policy) -> None:
         """Take the steered DNS names from this policy."""
         self._listing = ListedNames.of(policy, self.name)
+        self._around = ZonePolicyContext.of(policy, self.name)
 
     @property
     def capabilities(self) -> ZoneCapabilities:
@@ -395,14 +401,18 @@ class InMemoryZone:
             state = await self.read(names, ())
         except (Unavailable, LocalFault, Rejected) as error:
             return (PermissionProblem(target=self.name, sentence=str(error)),)
-        problems = []
+        problems: list[str | NameFinding] = []
         if self._world.primary.faults.refuse_updates:
-            problems.append(f"zone {self.name}: the primary refuses updates (REFUSED)")
+            problems.append(refused_updates(f"zone {self.name}: the primary refuses updates (REFUSED)"))
         asked = {(self._absolute_name(name), kind) for name, kind in names}
         for item in state.record_sets:
             if item.key not in asked:
                 problems.append(f"{item.name}: a CNAME exists where another record type is expected")
-        found = [PermissionProblem(target=self.name, sentence=sentence) for sentence in problems]
+        if others := self._world.other_records:
+            records = {item.key: item.values for item in state.record_sets} | others
+            beside = findings(sorted(asked), records, self._around, self._absolute_name(self._zone.apex))
+            problems += (finding for finding in beside if finding.stays)
+        found = list(as_zone_problems(self._zone, problems))
         for server in self._world.servers:
             if not server.answers:
                 sentence = f"name server {server.name} does not answer for {self._zone.apex}"

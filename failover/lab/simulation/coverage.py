@@ -91,6 +91,7 @@ NOT_SIMULATED = {
     "published": "no seed deletes an application",
     "host-missing": "the host names of simulated databases always exist",
     "foreign-record": "simulated DNS records point to the endpoints in the policy",
+    "in-vain": "a simulated zone rarely refuses updates just when a drain begins, so stories test this safety rule",
     "job-unknown": "simulated applications have no Jobs",
     "job-unproven": "simulated applications have no Jobs",
     "failing-check": "random simulations rarely break an application during a planned move, so a saved scenario tests this safety rule",

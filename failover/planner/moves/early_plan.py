@@ -14,10 +14,21 @@ from failover.model.values import replace, value_type
 from failover.planner.clients.latest_probes import LatestProbes
 
 COMPARED_SEPARATELY = frozenset(
-    {"now", "judgement", "zones", "inventories", "resting", "databases", "usual", "services", "served_mono"}
+    {
+        "now",
+        "judgement",
+        "zones",
+        "inventories",
+        "resting",
+        "databases",
+        "usual",
+        "services",
+        "served_mono",
+        "checked_problems",
+    }
 )
-"""All other snapshot fields, including any added later, must be equal. The `usual` replica counts are ignored, because plans that
-respond to a loss never read them.
+"""All other snapshot fields, including any added later, must be equal. The `usual` replica counts and `checked_problems` are
+ignored, because automation's plans for a loss never read them.
 """
 
 
