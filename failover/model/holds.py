@@ -20,7 +20,7 @@ class HoldAbility(StrEnum):
     """Whether a cluster can hold replica counts, as a dry run on its API server shows."""
 
     OFF = "off"
-    """The cluster has not joined with `--hold-replicas`, or a person has switched its holds off."""
+    """The cluster has no `holdReplicas` in the policy, or a person has switched its holds off."""
     UNKNOWN = "unknown"
     WORKS = "works"
     BROKEN = "broken"

@@ -1,6 +1,7 @@
 """What docs/guides/gitops.md says about Argo CD, with its real controller. Self-heal is on."""
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,6 +13,8 @@ from tests.servers.gitops.argo_cd import ArgoCD
 from tests.servers.gitops.repository import served_repository
 from tests.servers.kubernetes.controlplane import ControlPlane
 
+from . import test_outage as outage
+from .fleet import delivered_fleet
 from .manifests import recipe
 from .shop import IN_GIT, MOVED, Shop
 
@@ -67,3 +70,17 @@ def test_without_the_sync_option_the_next_release_reverts_a_move(argo: ArgoCD) -
     assert shop.counts() == MOVED
     shop.release(argo, 2)
     assert shop.counts() == IN_GIT
+
+
+@pytest.mark.usefixtures("argo_cd_tier", "bind_tier")
+def test_after_a_plain_init_an_evacuation_lasts(tmp_path: Path) -> None:
+    """Git says 0 for the standby. Neither self-heal nor a release stops its replicas."""
+    with delivered_fleet(tmp_path, ArgoCD) as fleet:
+        outage.deliver(fleet, {})
+        outage.adopt(fleet)
+        fleet.start_controller()
+        outage.lose_east(fleet)
+        outage.commit(fleet, 2, outage.FIRST)
+        outage.reconcile(fleet, "west")
+        outage.wait_until_served(fleet, 2, only="west")
+        assert outage.counts(fleet, "west") == outage.MOVED

@@ -103,7 +103,7 @@ def deliver(fleet: DeliveredFleet, settings: dict[str, Item]) -> None:
 
 
 def adopt(fleet: DeliveredFleet) -> None:
-    fleet.failover("init", "east", "west", "--hold-replicas")
+    fleet.failover("init", "east", "west")
     fleet.add_zone_and_vantages()
     for name in SERVING:
         fleet.edit(name, mode="auto", survives="region", failbackSteps=[100])

@@ -28,7 +28,8 @@ HoldReplicas = Annotated[
     bool | None,
     typer.Option(
         "--hold-replicas/--no-hold-replicas",
-        help="Keep Argo CD, Flux and Helm from reverting replica counts during a move. Needs Kubernetes 1.36.",
+        help="Keep Argo CD, Flux and Helm from reverting replica counts during a move. Needs Kubernetes 1.36. "
+        "By default on where Argo CD or a Flux Kustomization delivers a protected workload.",
         show_default=False,
     ),
 ]

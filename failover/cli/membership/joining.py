@@ -30,7 +30,7 @@ from failover.cli.membership.files import (
     write_atomically,
 )
 from failover.cli.membership.fleet_state import FleetState, read_fleet_state
-from failover.cli.membership.holds import choose_holds, start_holds
+from failover.cli.membership.holds import choose_holds, hold_by_default, start_holds
 from failover.cli.membership.install_command import install_suggestion
 from failover.cli.membership.permissions import (
     JoiningCluster,
@@ -208,6 +208,8 @@ async def _join(member: JoiningCluster, known: Mapping[str, str]) -> Joined:
                 undoing.enter_context(witnesses_set(*_with_witness(member)))
             result = await _write_with_best_probe(member, file, document, way_in, growth)
             try:
+                if await hold_by_default(member, document["spec"], result):
+                    result = await _write_with_best_probe(member, file, document, way_in, growth)
                 await grant_permissions(member, found, result, refused)
             except Stop, TargetError:
                 restore(file, before)
@@ -240,6 +242,8 @@ async def _preview(member: JoiningCluster, known: Mapping[str, str]) -> str:
             texts = texts_with_witnesses(*_with_witness(member))
             member.drafts.update({Path(file): text for file, text in texts.items()})
         result = await _write_with_best_probe(member, member.policy_file, document, way_in, None)
+        if await hold_by_default(member, document["spec"], result):
+            result = await _write_with_best_probe(member, member.policy_file, document, way_in, None)
         await grant_permissions(member, found, result, None)
         for responder_object in responder_objects() if wanted.responder else ():
             await cluster.apply(responder_object)
