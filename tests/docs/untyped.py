@@ -45,7 +45,7 @@ RUN_ELSEWHERE = {
         "kubectl create clusterrole failover-assess --verb=list --resource=nodes",
         "kubectl create clusterrolebinding failover-assess --clusterrole=failover-assess --user=alice",
     ),
-    "tests/gitops types it, beside Argo CD and Flux.": ("failover init east west --hold-replicas",),
+    "tests/gitops types it, beside Argo CD and Flux.": ("failover init east west",),
     "tests/install types it on real nodes, with Traefik as the ingress controller.": (
         "failover install --new-session-key",
         "failover install --renew",
