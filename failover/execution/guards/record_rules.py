@@ -36,6 +36,7 @@ from failover.planner.clients.ready_threshold import with_floor_for_partial_outa
 from failover.planner.clients.usual_load import least_replicas
 from failover.planner.databases.writer_steps import leads_to_a_member
 from failover.planner.records.addresses import dead_values
+from failover.planner.records.clients import standbys_of
 from failover.planner.records.suspended_values import rebased
 
 CONVERGING_RUN_KINDS = (RunKind.FAILBACK, RunKind.SYNC, RunKind.DEPLOY, RunKind.SWITCH)
@@ -445,6 +446,7 @@ def _may_remove_address(
     * Evacuation, steering, drain: the clusters that it moves away from.
     * Rebalance, failback, deploy, sync: clusters left without replicas.
     * Failback, deploy, sync: the cluster of a DNS name that publishes only one, to replace it.
+    * Failback, sync: standby clusters that the run scales down.
     * Deploy, sync: failing or unlisted clusters.
     * Sync: clusters that lack capacity for a third or more of their baseline replicas.
     """
@@ -469,6 +471,7 @@ def _may_remove_address(
         name.publish is Publish.FIRST
         or name.record_type is RecordType.CNAME
         or _left_without_replicas(entry, application, run)
+        or (kind in (RunKind.FAILBACK, RunKind.SYNC) and _is_shrinking_standby(entry, application, run))
         or (kind is RunKind.SYNC and _stays_far_below_baseline(entry, application, run))
     ):
         return True
@@ -476,6 +479,15 @@ def _may_remove_address(
     fails = _is_down(entry, situation) or (own is not None and own.kind.no_longer_serves)
     return kind is not RunKind.FAILBACK and (
         entry.name not in name.clusters or fails or _lacks_ready_workloads(entry, application, run, situation)
+    )
+
+
+def _is_shrinking_standby(entry: ClusterEntry, application: Application, run: Run) -> bool:
+    return entry.name in standbys_of(application) and any(
+        row.cluster == entry.name and row.after < row.before
+        for part in run.plan.applications
+        if part.application == application.name
+        for row in part.placements
     )
 
 

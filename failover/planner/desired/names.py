@@ -12,19 +12,18 @@ from enum import Enum
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
-from failover.model.plan import RunKind
 from failover.model.policy import Application, Workload, WorkloadRef
 from failover.model.records import RecordType
 from failover.model.values import value_type
 from failover.model.zones import DNSName
-from failover.planner.desired.weak_standbys import weak_standbys
+from failover.planner.desired.weak_standbys import TO_DESIRED_STATE, weak_standbys
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.empty_starts import closed_to_clients
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.placement.eligibility import cordon_of
 from failover.planner.records.addresses import publishable, removed_by_sync, suspended_values
 from failover.planner.records.record_changes import current_set, publishes_one, values_of
-from failover.planner.together.groups import groups_of, scales_to_zero
+from failover.planner.together.groups import groups_of, published_in, scales_to_zero
 
 ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
 
@@ -39,6 +38,7 @@ class TrafficDuty(Enum):
     UNREADY = "has no ready replica of"
     TORN = "runs only some workloads of"
     CROWDED = "has no capacity for enough replicas of"
+    RESERVE = "keeps only a standby's replicas of"
     AWAY = "is awaiting failback and does not serve"
 
     @property
@@ -108,12 +108,13 @@ def duties_of(
     for name in closed_to_clients(fleet, application):
         if duties.get(name) is TrafficDuty.SERVES:
             duties[name] = TrafficDuty.EITHER
-    for workload in (
-        running if fleet.request.run_kind in (RunKind.SYNC, RunKind.REPAIR, RunKind.FAILBACK) else ()
-    ):
+    for workload in running if fleet.request.run_kind in TO_DESIRED_STATE else ():
         serving = {name for name, duty in duties.items() if duty is TrafficDuty.SERVES}
         weak = weak_standbys(fleet, application, workload, serving, outlook.replicas)
-        duties |= dict.fromkeys(weak, TrafficDuty.EITHER)
+        for name in weak:
+            duties[name] = (
+                TrafficDuty.RESERVE if name in published_in(fleet, application) else TrafficDuty.EITHER
+            )
     return duties
 
 

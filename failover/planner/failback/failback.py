@@ -20,7 +20,7 @@ from failover.planner.clients.delisted import takeover_minimum
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.served_shares import PLANNED_OVERLOAD_MAX
 from failover.planner.clients.service import need_during_drain, service
-from failover.planner.desired.names import AfterPlan, duties_of, serving_workloads
+from failover.planner.desired.names import AfterPlan, TrafficDuty, duties_of, serving_workloads
 from failover.planner.desired.versions import VersionUpdate, plan_version_update, refuse_missed_release
 from failover.planner.failback.rows import (
     capacity_of,
@@ -204,9 +204,9 @@ def _plan_traffic(
     )
     targets = shrink_targets(fleet, application, growth, reached, making_room=making_capacity)
     duties = duties_after(fleet, application, targets, renewal.clusters)
-    ramp = plan_ramp(
-        fleet, application, duties, emptied_clusters(fleet, application, targets) if fleet.sources else None
-    )
+    reserves = {name for name, duty in duties.items() if duty is TrafficDuty.RESERVE}
+    may_leave = emptied_clusters(fleet, application, targets) | reserves if fleet.sources else None
+    ramp = plan_ramp(fleet, application, duties, may_leave)
     if not fleet.sources and (refusal := _refuse_below_floor(fleet, application, targets, ramp)) is not None:
         ramp = plan_ramp(fleet, application, duties, [name for name, duty in duties.items() if duty.leaves])
         if _refuse_below_floor(fleet, application, targets, ramp) is not None:

@@ -290,11 +290,17 @@ def _baseline_that_ran(
 def clusters_with_clients(
     fleet: FleetView, application: Application, duties: Duties
 ) -> frozenset[ClusterName]:
-    """Returns the clusters that get clients once DNS follows these duties. A failback removes only the clusters that it empties."""
+    """Returns the clusters that get clients once DNS follows these duties.
+
+    A failback removes only the clusters that it empties, or leaves with a standby's replicas.
+    """
     published = published_in(fleet, application)
     return frozenset(
         name
         for name, duty in duties.items()
         if duty is TrafficDuty.SERVES
-        or (name in published and (not duty.leaves or (fleet.sources and duty is not TrafficDuty.EMPTY)))
+        or (
+            name in published
+            and (not duty.leaves or (fleet.sources and duty not in (TrafficDuty.EMPTY, TrafficDuty.RESERVE)))
+        )
     )

@@ -26,7 +26,6 @@ from failover.model.text import join_abbreviated
 from failover.policy.compile import Parsed, identifiers_of, zones_of
 from failover.policy.lint.known_names import KnownNames
 from failover.policy.lint.name_endpoints import publishable_clusters
-from failover.policy.placing import resolve_placement
 
 FENCE_PREFIX = "_failover-fence."
 NAME_MAX = 254
@@ -89,7 +88,6 @@ def check_dns_name(
         )
     yield from _check_single_owner(item, path, name, one.type, owners)
     yield from _check_endpoints(item, path, one, known)
-    yield from _check_published_standby(item, path, one, known)
 
 
 def check_names_without_zone(items: Sequence[Parsed], known: KnownNames) -> Iterator[Problem]:
@@ -123,25 +121,6 @@ def check_names_without_zone(items: Sequence[Parsed], known: KnownNames) -> Iter
             "or drain would move those clients: add the zone (docs/guides/dns.md)"
         )
         yield item.marked.problem(path, sentence, warning=True)
-
-
-def _check_published_standby(
-    item: Parsed, path: tuple[str | int, ...], one: Any, known: KnownNames
-) -> Iterator[Problem]:
-    """Warns if the default `publish: all` gives a few standby replicas a full share of the clients."""
-    if known.index is None or "publish" in one.model_fields_set or one.weights or one.type == "CNAME":
-        return
-    for workload in (found for found in item.document.spec.workloads if found.standby):
-        rules = sorted(resolve_placement(known.index, workload).rules, key=lambda rule: rule.group)
-        published = [rule for rule in rules if not one.clusters or rule.cluster in one.clusters]
-        if fallbacks := [rule.cluster for rule in published if rule.group > published[0].group]:
-            sentence = (
-                f"the default `publish: all` gives the standby replicas in {', '.join(fallbacks)} a full share "
-                f"of the clients of {one.name}. To publish one cluster at a time, set `publish: first` and "
-                f"`clusters: [{', '.join(rule.cluster for rule in published)}]`. To share the clients, write `publish: all`"
-            )
-            yield item.marked.problem(path, sentence, warning=True)
-            return
 
 
 def _record_type(one: Any) -> str:
