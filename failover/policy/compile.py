@@ -462,6 +462,8 @@ def _dns(one: DNSDocument, placed: tuple[ClusterName, ...]) -> list[DNSName]:
             ),
             create_only=one.external_dns is not None,
             endpoints=tuple(own_endpoints(one).items()),
+            both_families=not one.steer and "type" not in one.model_fields_set,
+            keeps_ttl=not one.steer and "ttl" not in one.model_fields_set,
         )
         for zone in zones_of(one)
     ]

@@ -142,6 +142,23 @@ def test_a_stated_rpo(tmp_path: Path, fields: dict[str, Any], expected: set[str]
     assert named(pushed(tmp_path, shop(databases=[{"name": "orders"}]), database)).keys() == expected
 
 
+@pytest.mark.parametrize(
+    ("fields", "has_ipv6", "expected"),
+    [
+        ({}, True, {"aaaa-moves-too", "records-keep-their-ttl"}),
+        ({"ttl": "60s"}, False, set()),
+        ({"type": "A", "ttl": "60s"}, True, set()),
+    ],
+)
+def test_dns_names(tmp_path: Path, fields: dict[str, Any], has_ipv6: bool, expected: set[str]) -> None:
+    server = {"address": "192.0.2.53"}
+    zone = {"apex": "example.test", "primary": server, "authoritative": [server], "tsigKeyFile": "kubeconfig"}
+    names = [{"name": "shop.example.test", "publish": "first"} | fields]
+    if has_ipv6:
+        names[0]["endpoints"] = {"east": {"ipv4": ["192.0.2.9"], "ipv6": ["2001:db8::9"]}}
+    assert named(pushed(tmp_path, shop(dns=names), document("DNSZone", "main", zone))).keys() == expected
+
+
 def with_manifest(folder: Path, item: dict[str, Any], **fields: Any) -> Bundle:
     (folder / "objects").mkdir()
     (folder / "objects/item.yaml").write_text(yaml.safe_dump(item))

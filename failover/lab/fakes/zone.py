@@ -98,6 +98,8 @@ class ZoneWorld:
         self.strand = 0
         self.resolvers_keep_s = 0.0
         self.unhealthy: set[str] = set()
+        self.refused_types: set[RecordType] = set()
+        """The record types that the credentials may not change."""
         self.other_records: dict[RecordKey, tuple[str, ...]] = {}
         self._undelivered: Version | None = None
         self._versions = [Version(serial=1, since_mono=float("-inf"), record_sets={}, fences={})]
@@ -300,7 +302,8 @@ class InMemoryZone:
             if faults.drop_updates > 0:
                 faults.drop_updates -= 1
                 await self._lose_answer(where)
-            if faults.refuse_updates:
+            types = {item.after.record_type for item in change.changes}
+            if faults.refuse_updates or types & self._world.refused_types:
                 raise Rejected(f"{where}: the primary refuses updates (REFUSED)", target=self.name)
             if self._world.throttled():
                 raise OutcomeUnknown(f"{where}: the primary answers SERVFAIL to an update", target=self.name)
