@@ -61,6 +61,7 @@ from failover.controller.watches.journal_heads import JournalHeadWatch
 from failover.controller.watches.monitoring_gaps import MonitoringGapWatch
 from failover.controller.watches.new_workloads import LIST_EVERY_S, NewWorkloadWatch
 from failover.controller.watches.object_watch import ObjectWatch
+from failover.controller.watches.obstacles import ObstacleWatch
 from failover.controller.watches.overwritten import OverwrittenScaleWatch
 from failover.controller.watches.step_templates import StepTemplateWatch
 from failover.health import Inputs, judge
@@ -139,6 +140,7 @@ class Controller:
         context = self.context
         self.journal_heads, self._resolvers = JournalHeadWatch(context), ResolverWatch(context)
         self._new_workloads, self._step_templates = NewWorkloadWatch(context), StepTemplateWatch(context)
+        self._obstacles = ObstacleWatch(context)
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = MonitoringGapWatch(context), ObjectWatch(context)
         self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), LossOutlook(context)
@@ -320,6 +322,7 @@ class Controller:
         await self._resolvers.stop()
         await self._new_workloads.stop()
         await self._step_templates.stop()
+        await self._obstacles.stop()
         await self._objects.stop()
         await self._baselines.stop()
         await self.context.leadership.give_up()
@@ -454,6 +457,8 @@ class Controller:
             self._new_workloads.check()
         if not self.alone and self._due("step-templates", 1.0, now):
             self._step_templates.check()
+        if not self.alone and self._due("obstacles", 1.0, now):
+            self._obstacles.check()
         for run in context.open_runs():
             await resume_or_abort(context, run, may_resume=partial(self._due, f"resume/{run.id}", 1.0, now))
         self.decider.consider()

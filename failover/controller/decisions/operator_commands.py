@@ -178,6 +178,7 @@ class Commands:
         if proposed is None:
             await context.step_templates.refresh(context.policy)
         await context.backup_reports.refresh_briefly(context.policy)
+        await context.obstacle_checks.refresh_briefly(context.policy)
         judgement = await self._judgement()
         policy, snapshot = proposed or context.policy, context.snapshot(judgement)
         domains = [find_domain(policy.fleet, text) for text in request.domains]
@@ -274,6 +275,7 @@ class Commands:
         """Check that a saved plan equals a plan made now and passes the guards, then open its run. Raises Refused."""
         context = self._context
         await self._refresh()
+        await self._check_obstacles(request_of(plan))
         asked = await self._ask(plan.sources)
         judgement, objects = await self._judgement(), await self._read_objects(request_of(plan))
         snapshot, situation = view_after_superseding(taken, context, request_of(plan), judgement)
@@ -309,6 +311,7 @@ class Commands:
         await self._refresh()
         if wanted.run_kind in (RunKind.DRAIN, RunKind.FAILBACK):
             await self._context.step_templates.refresh_briefly(self._context.policy)
+        await self._check_obstacles(wanted)
         if wanted.by_person:
             await self._context.backup_reports.refresh_briefly(self._context.policy)
         await require_secrets(self._context, wanted, request.secrets, only_shown=request.looks)
@@ -387,6 +390,15 @@ class Commands:
             await asyncio.gather(context.observed.refresh_all(context.policy), context.databases.refresh())
         else:
             await context.observed.refresh_all(context.policy)
+
+    async def _check_obstacles(self, wanted: PlanRequest) -> None:
+        """Only a planned move waits for these checks. A failback is none if it ends a drill, or may end failures."""
+        context = self._context
+        is_calm_return = (
+            wanted.run_kind is RunKind.FAILBACK and wanted.by_person and not context.services.failing()
+        )
+        if is_calm_return or wanted.run_kind in (RunKind.DRAIN, RunKind.REBALANCE):
+            await context.obstacle_checks.refresh_briefly(context.policy)
 
     async def _read_objects(
         self, wanted: PlanRequest, *, seen: bool = False, keep: bool = False

@@ -10,20 +10,20 @@ import re
 from collections.abc import Iterator
 
 from failover.controller.state.observed import zone_names
-from failover.model.dns_names import absolute_name, canonical_value
+from failover.model.dns_names import absolute_name
 from failover.model.errors import TargetError
 from failover.model.inventory import PermissionProblem
 from failover.model.members import Member
 from failover.model.observation import ProbeKind
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 from failover.model.owned_names import why_unwritable
 from failover.model.policy import Application, Policy
 from failover.model.ports import DNSZone
 from failover.model.probe_options import ProbeOptions
 from failover.model.records import CAPABILITIES, RecordSet, RecordType, ZoneState
 from failover.model.served_records import with_possible_ipv6, with_served_records
-from failover.model.text import join_abbreviated
 from failover.model.zones import DNSName
-from failover.planner.fleet_view import published_values
+from failover.planner.obstacles import describe_foreign_record
 
 _CHECK_TYPES = {ProbeKind.HTTPS: "HTTPS", ProbeKind.HTTP: "HTTP"}
 
@@ -41,7 +41,6 @@ async def as_served_by(policy: Policy, zone: DNSZone) -> Policy:
 
 def name_problems(policy: Policy, state: ZoneState, *, private: bool) -> Iterator[PermissionProblem]:
     """Yield a problem for each DNS name that no run could move, and a warning for routing records without a health check."""
-    known = {value for values in published_values(policy.fleet.clusters).values() for value in values}
     for application in policy.applications:
         for name in (one for one in application.dns if one.zone == state.zone):
             held = state.find(absolute_name(name.name), name.record_type)
@@ -49,15 +48,9 @@ def name_problems(policy: Policy, state: ZoneState, *, private: bool) -> Iterato
                 yield PermissionProblem(target=state.zone, sentence=why)
             elif held is not None and held.steered:
                 yield from _missing_health_checks(policy, application, name, held, private=private)
-            elif held is not None and known.isdisjoint(
-                canonical_value(held.record_type, one) for one in held.values
-            ):
-                sentence = (
-                    f"{name.label} points to {join_abbreviated(held.values)} and not to any cluster, so a failover "
-                    "cannot move its clients: correct the clusters' endpoints, give the name its own `endpoints`, or remove the DNS name from "
-                    "the policy if a global load balancer moves its clients"
-                )
-                yield PermissionProblem(target=state.zone, sentence=sentence)
+            elif sentence := describe_foreign_record(policy.fleet, name, held):
+                scope = ObstacleScope(kind=ObstacleKind.FOREIGN_RECORD, subject=absolute_name(name.name))
+                yield PermissionProblem(target=state.zone, sentence=sentence, defeats=(scope,))
 
 
 def _missing_health_checks(

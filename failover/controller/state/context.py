@@ -24,6 +24,7 @@ from failover.controller.state.leadership import Leadership
 from failover.controller.state.name_samples import NameSamples
 from failover.controller.state.notices import EMERGENCY_EVERY_S, EMERGENCY_USE, Notices
 from failover.controller.state.observed import ObservedFleet
+from failover.controller.state.obstacle_checks import ObstacleChecks
 from failover.controller.state.pod_starts import pod_startup_s, step_durations_s
 from failover.controller.state.releases import Releases
 from failover.controller.state.selection import SelectedWorkloads
@@ -128,6 +129,7 @@ class Context:
     """Held while a person's decision about a step is journaled, or the step moves to another run."""
     step_templates: StepTemplates = field(init=False)
     backup_reports: BackupReports = field(init=False)
+    obstacle_checks: ObstacleChecks = field(init=False)
     notices: Notices = field(default_factory=Notices)
     name_samples: NameSamples = field(default_factory=NameSamples)
     kept_counts: KeptCounts = field(default_factory=KeptCounts)
@@ -172,6 +174,10 @@ class Context:
         self.services = Services(self)
         self.step_templates = StepTemplates(self.ports, self.observed)
         self.backup_reports = BackupReports(self.ports, self.observed)
+        self.obstacle_checks = ObstacleChecks(self.ports, self.observed)
+        self.observed.zone_health.on_check = lambda zone, problems: self.obstacle_checks.note(
+            self.policy, f"zone/{zone}", problems
+        )
         self.observed.on_inventory, self.observed.on_records = self.note_demand, self._follow_records
         self.observed.select, self.observed.selected_with = self.select_workloads, self._selected_with
         self.observed.once_cron_jobs = lambda name: self.releases.once_cron_jobs(
@@ -521,6 +527,7 @@ class Context:
             served_mono=self.services.served_borrowers(),
             requests_per_s=self.traffic.requests_per_s(),
             uncovered_names=self.checks.uncovered(),
+            checked_problems=self.obstacle_checks.problems,
             step_ledgers=history.step_ledgers,
             volumes=self.volumes(),
             objects=tuple(

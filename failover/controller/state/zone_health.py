@@ -1,12 +1,13 @@
 """Checks the health of each DNS zone at its name servers and its provider, far less often than its records are read."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from failover.controller.ports import Ports
 from failover.controller.state.quotas import quota_event
 from failover.controller.state.zone_refusals import ZoneRefusals
 from failover.model.errors import TargetError
 from failover.model.ids import ZoneName
+from failover.model.inventory import PermissionProblem
 from failover.model.records import Quota, ServerAnswer, ZoneState
 
 SERVERS_EVERY_S = 30.0
@@ -26,10 +27,11 @@ class ZoneHealth:
         self.differs_since: dict[ZoneName, dict[str, float]] = {}
         """By name server: since when its answers have continuously differed (monotonic seconds)."""
         self.warnings: dict[ZoneName, tuple[str, ...]] = {}
-        """The latest warnings of each zone's `check`, for providers with an API."""
+        """The latest warnings of each zone's `check`, for providers with an API. Obstacles go to `on_check` instead."""
         self.quotas: dict[ZoneName, tuple[Quota, ...]] = {}
         """The latest quotas of such providers; absent if they could not be read."""
         self.refusals = ZoneRefusals()
+        self.on_check: Callable[[ZoneName, Sequence[PermissionProblem]], None] = lambda zone, problems: None
         self._asked_servers: dict[ZoneName, float] = {}
         self._asked_health: dict[ZoneName, float] = {}
 
@@ -68,7 +70,7 @@ class ZoneHealth:
     async def ask_provider(self, name: ZoneName, names: Sequence[tuple[str, str]], changed: float) -> None:
         """Ask a provider's API now and then for quotas, expiring credentials and lame servers.
 
-        Name servers with dynamic updates are checked by `validate --live` and the calendar instead: that check sends a test
+        Name servers with dynamic updates are checked by `ObstacleChecks` instead: that check sends a test
         update. `changed`: when we last changed the zone (monotonic seconds).
         """
         zone, now = self._ports.zones.get(name), self._ports.clock.now().mono
@@ -76,7 +78,8 @@ class ZoneHealth:
             return
         self._asked_health[name] = now
         problems = await zone.check(names)
-        self.warnings[name] = tuple(item.sentence for item in problems)
+        self.on_check(name, problems)
+        self.warnings[name] = tuple(item.sentence for item in problems if not item.defeats)
         try:
             self.quotas[name] = await zone.quotas()
         except TargetError:

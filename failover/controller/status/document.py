@@ -22,6 +22,7 @@ from failover.controller.status.cron_jobs import stranded_cron_jobs
 from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows, with_lacking_replicas
 from failover.controller.status.history_rows import HistoryRows
 from failover.controller.status.not_returned import not_returned
+from failover.controller.status.obstacles import obstacle_rows
 from failover.controller.status.placement import survives_row
 from failover.controller.status.prepared import preparation_rows, starting_standbys, without_prepared
 from failover.controller.status.published import cached_places, published_clusters, used_again
@@ -151,6 +152,8 @@ def build_status(
     }
     if steps := status_step_rows(context):
         status["steps"] = steps
+    if obstacles := obstacle_rows(context, status):
+        status["obstacles"] = obstacles
     service.add_to(status, values)
     add_suspensions(context, status)
     observed.zone_health.refusals.drop_ended_needs(status)

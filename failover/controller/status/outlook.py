@@ -39,6 +39,7 @@ class LossOutlook:
             context.controllers(),
             restraints,
             context.step_templates.checks,
+            context.obstacle_checks.problems,
             [report.problem or report.unread for report in context.backup_reports.reports.values()],
         )
 

@@ -3,11 +3,11 @@
 from collections.abc import Iterator
 
 from failover.model.dns_names import absolute_name
+from failover.model.ipv6_steps import follows_ipv4
 from failover.model.obstacles import IN_VAIN, Likelihood, ObstacleKind
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.model.records import RecordType
 from failover.model.values import replace
 from failover.planner.clients.failing_checks import refused_part
 from failover.planner.fleet_view import FleetView
@@ -73,8 +73,8 @@ def _obstacles_met(
 
 
 def _leaves_only_ipv6(application: Application, obstacle: ReplicaObstacle | NameObstacle) -> bool:
-    """Whether only the AAAA record beside an A record is refused. The move then takes the other clients, and keeps the replicas."""
-    if not isinstance(obstacle, NameObstacle) or obstacle.kind is not ObstacleKind.UPDATES_REFUSED:
-        return False
-    beside = (name.record_type for name in application.dns if name.name == obstacle.name.name)
-    return obstacle.name.record_type is RecordType.AAAA and RecordType.A in beside
+    """Whether only the AAAA record beside an A record stays. The move then takes the other clients, and keeps the replicas."""
+    is_of_one_record = obstacle.kind in (ObstacleKind.UPDATES_REFUSED, ObstacleKind.FOREIGN_RECORD)
+    return (
+        is_of_one_record and isinstance(obstacle, NameObstacle) and follows_ipv4(application, obstacle.name)
+    )

@@ -17,6 +17,7 @@ from failover.model.values import replace, value_type
 from failover.model.zones import DNSName, Publish
 from failover.planner.clients.served_shares import PROBE_OVERRIDES
 from failover.planner.fleet_view import FleetView
+from failover.planner.obstacles import describe_foreign_record
 from failover.planner.placement.eligibility import last_resorts
 from failover.planner.records.addresses import failing_values, publishable
 from failover.planner.records.record_weights import shares_sentence, with_sources_off
@@ -300,7 +301,7 @@ def points_outside_fleet(fleet: FleetView, name: DNSName, held: RecordSet | None
 def foreign_record_refusal(fleet: FleetView, application: Application, name: DNSName) -> Refusal | None:
     """Refuses a published name that points to no known endpoint, so that nobody can tell which clusters its clients reach."""
     held = current_set(fleet, name)
-    if held is None or name.steered or held.unwritable or not points_outside_fleet(fleet, name, held):
+    if held is None or not describe_foreign_record(fleet.policy.fleet, name, held):
         return None
     return Refusal(
         code="foreign-record",
