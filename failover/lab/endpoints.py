@@ -58,7 +58,7 @@ class Endpoint:
 
     async def _serve_and_age(self, request: web.Request) -> web.Response:
         """Closes an old connection after its answer, as docs/guides/connections.md asks of an ingress."""
-        opened_mono = self._opened_mono.setdefault(request.protocol, time.monotonic())
+        opened_mono = self._opened_mono.setdefault(request.transport, time.monotonic())
         response = await self._serve(request)
         if time.monotonic() - opened_mono > CONNECTION_AGE_MAX_S:
             response.force_close()
