@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from failover.cli.install.record import Record, write_record
 from failover.rendering import releases
 from tests.kube.test_holds import Admin, deployment, thing
 from tests.servers.kubernetes.controlplane import ControlPlane
@@ -57,6 +58,12 @@ def test_everything_goes_but_other_peoples_objects(
     assert [name for name in left if not all(word in said for word in name.split())] == []
     assert "shop/failover" in said
     assert str(own_kubeconfig) in said
+
+    write_record(tmp_path / "state", "corp", Record(["lost"], ["lost"], "image", has_store=True))
+    with pytest.raises(AssertionError, match="controllers in lost would lose their access to solo"):
+        admin.failover("uninstall solo --everything --yes")
+    assert left <= names_with_failover(admin)
+    write_record(tmp_path / "state", "corp", None)
 
     said = admin.failover("uninstall --everything --yes")
     assert names_with_failover(admin) == {"Namespace failover", "Role failover-fans"}

@@ -172,12 +172,10 @@ class Uninstaller:
             f"This removes the failover installation of fleet {fleet} from {', '.join(site.name for site in sites)}. "
             "Applications keep running, and their DNS records stay as they are."
         )
-        left = self._controllers_left()
-        render.paragraph(
-            f"Controllers stay in {', '.join(sorted(left))}."
-            if left
-            else "Nothing fails over or back afterwards."
-        )
+        if left := self._controllers_left():
+            render.paragraph(f"Controllers stay in {', '.join(sorted(left))}.")
+        elif self._ends_the_fleet():
+            render.paragraph("Nothing fails over or back afterwards.")
         if self._everything or not left:
             holding = [site.name for site in sites if _holds_counts(site)]
             holding += [entry.name for entry in others]
@@ -202,6 +200,13 @@ class Uninstaller:
             return set(self._record.controllers) - {site.context for site in self._fleets}
         named = {entry["name"] for site in self._fleets for entry in site.installed.get("controllers", ())}
         return named - {site.name for site in self._fleets}
+
+    def _ends_the_fleet(self) -> bool:
+        """False if the user has left controllers out, or names only clusters that have left the fleet."""
+        if self._controllers_left().difference(self._contexts):
+            return False
+        names_a_member = not set(self._members.values()).isdisjoint(self._contexts)
+        return self._policy is None or names_a_member or any(site.installed for site in self._fleets)
 
     def _others_with_holds(self, sites: Sequence[Site], fleet: str) -> list[ClusterEntry]:
         """The clusters that may hold counts which no controller would end, although nothing is uninstalled there."""
@@ -256,7 +261,7 @@ class Uninstaller:
             render.paragraph(
                 f"DNS zones and local files were not looked at: {self._place.policies} has no valid policy of this fleet."
             )
-        else:
+        elif self._ends_the_fleet():  # otherwise its records and files are still in use
             if others := [name for name, context in self._members.items() if context not in self._contexts]:
                 render.paragraph(
                     f"Not looked at: {', '.join(others)}. What `failover join` has made there stays."
@@ -265,7 +270,7 @@ class Uninstaller:
             leftovers.show("Left on this machine:", leftovers.on_this_machine(self._place, self._policy))
         if self._everything and not self._is_complete:
             render.paragraph("Not everything is removed. The same command continues.")
-        elif has_removable and not self._controllers_left():
+        elif has_removable and self._ends_the_fleet():
             render.paragraph(
                 "`failover uninstall --everything` deletes what is failover's in all clusters of the fleet."
             )
