@@ -178,6 +178,21 @@ def test_after_a_loss_a_stuck_aaaa_record_does_not_delay_the_a_record_and_pages(
     run_virtual(story())
 
 
+def test_a_suspension_ends_although_the_aaaa_record_was_refused() -> None:
+    async def story() -> None:
+        async with started(adaptive(dual_stack())) as fleet:
+            fleet.zone.refused_types.add(AAAA)
+            await fleet.fail()
+            assert await fleet.order(0) == "partial"
+            assert (fleet.named(A), fleet.named(AAAA)) == ((SOUTH, WEST), ALL)
+            assert "IPv6 clients stay behind" in fleet.pages()
+            await fleet.heal()
+            assert await fleet.order(100) == "done"
+            assert (fleet.named(A), fleet.suspended) == (ALL, [])
+
+    run_virtual(story())
+
+
 @pytest.mark.parametrize("cause", CAUSES)
 def test_a_drain_moves_the_a_record_and_keeps_the_replicas_that_a_stuck_aaaa_record_needs(cause: str) -> None:
     async def story() -> None:

@@ -6,6 +6,7 @@ change may or may not have been applied, the outcome is reported as unknown and 
 
 from typing import assert_never
 
+from failover.model.ipv6_steps import is_ipv6_step
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import body_of
 from failover.execution.runs.address_runs import zone_steps
@@ -72,7 +73,7 @@ async def send(context: Context, intent: Intent, permit: Permit) -> Effect:
             case ObjectChange():
                 return await _send_object(context, permit, change)
             case RecordsChange():
-                return await _send_records(context, permit, change, intent.run)
+                return await _send_records(context, permit, change, intent)
             case DatabaseChange():
                 return await _send_role(context, permit, change)
             case RestartChange():
@@ -155,17 +156,17 @@ def _refused_other_family(run: Run | None, change: ZoneChange) -> bool:
     )
 
 
-async def _send_records(context: Context, permit: Permit, change: RecordsChange, run: RunId) -> Effect:
+async def _send_records(context: Context, permit: Permit, change: RecordsChange, intent: Intent) -> Effect:
     if (zone := context.ports.zones.get(ZoneName(change.target))) is None:
         return _no_connection(change.target)
     context.changes.note(change.target, context.now().mono)
     refusals, application = context.observed.zone_health.refusals, change.change.application
     try:
         await zone.change(permit, change.change)
-        if not _refused_other_family(context.runs.get(run), change.change):
+        if not _refused_other_family(context.runs.get(intent.run), change.change):
             refusals.note_accepted(change.target, application)
     except (Rejected, NotFound, LocalFault) as error:
-        refusals.note_refused(change.target, application, str(error), context.now().wall)
+        refusals.note_refused(change.target, application, str(error), context.now().wall, is_ipv6=is_ipv6_step(intent.step))
         raise
     finally:
         context.observed.zones_changed([ZoneName(change.target)])

@@ -26,14 +26,16 @@ class ZoneRefusals:
         """Takes over the refusals in the previous leader's status."""
         self.rows = {one["name"]: one["refusal"] for one in zones if "refusal" in one}
 
-    def note_refused(self, zone: str, application: str, error: str, at: datetime) -> None:
+    def note_refused(self, zone: str, application: str, error: str, at: datetime, *, is_ipv6: bool = False) -> None:
+        """`is_ipv6`: the change held only the AAAA records beside A records."""
         before = self.rows.get(zone)
+        error = without_name(without_name(error, zone), f"{zone}, application {application}")
+        if is_ipv6:
+            error = f"IPv6 clients stay behind, because the AAAA record cannot be changed: {error}"
         self.rows[zone] = {
             "since": before["since"] if before else to_plain(at),
             "last_at": to_plain(at),
-            "error": one_line(
-                without_name(without_name(error, zone), f"{zone}, application {application}"), ERROR_MAX
-            ),
+            "error": one_line(error, ERROR_MAX),
             "applications": sorted({application, *(before["applications"] if before else ())}),
             "test_fails": bool(before and before["test_fails"]),
             "needed_by": sorted({application, *(needed_by(before) if before else ())}),

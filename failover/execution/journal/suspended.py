@@ -6,8 +6,9 @@ can never leave an address out of DNS that the journal believes to be published.
 
 from datetime import datetime, timedelta
 
+from failover.model.ipv6_steps import is_ipv6_step
 from failover.execution.runs.displaced import DISPLACING_RUN_KINDS, moved_applications
-from failover.model.changes import RecordsChange
+from failover.model.changes import EffectResult, RecordsChange
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
 from failover.model.journal import AUTOMATION, EffectRecorded, Entry, IntentRecorded, Run, RunClosed, RunState
@@ -21,6 +22,7 @@ from failover.model.suspensions import (
     AddressChange,
     AddressOrder,
     AddressReason,
+    SuspendedName,
     Suspension,
     Suspensions,
 )
@@ -38,6 +40,8 @@ def suspensions_after(known: Suspensions, run: Run, event: Entry, at: datetime) 
         found = _after_write(known, run, run.plan.by_id.get(event.intent.step), at, landed=False)
     elif isinstance(event, EffectRecorded) and event.result.landed:
         found = _after_write(known, run, run.plan.by_id.get(event.step), at, landed=True)
+    elif isinstance(event, EffectRecorded) and event.result is EffectResult.REJECTED and is_ipv6_step(event.step):
+        found = _after_refused_ipv6(known, run, run.plan.by_id.get(event.step))
     return {**known, **{one.place: one for one in found}} if found else known
 
 
@@ -55,6 +59,37 @@ def _after_write(
         found = (_written(known.get(one.order.place), one, run, step, at, landed=landed) for one in changes)
         return [one for one in found if one is not None]
     return _taken_over(known, _decided_places(known, run, step.application), run, at) if landed else []
+
+
+def _after_refused_ipv6(known: Suspensions, run: Run, step: object) -> list[Suspension]:
+    """An address whose removal from an AAAA record was refused is still published there, so it is not suspended there.
+
+    Otherwise its return would be refused too, and the suspension would never end.
+    """
+    if not isinstance(step, ChangeRecordsStep):
+        return []
+    answered = {(step.zone, *item.after.key): item.before.answered for item in step.changes if item.before}
+    found = []
+    for change in run.plan.addresses.get(step.application, ()):
+        own = known.get(change.order.place)
+        if change.order.percent or own is None or own.run != run.id:
+            continue
+        names = tuple(
+            name
+            for name in own.names
+            # A weighted address may have had only a part of its weight, which a return must still complete.
+            if not all(value in answered.get(name.key, ()) for value, _ in name.values) or _is_reduced(step, name)
+        )
+        if names:
+            found.append(replace(own, names=names))
+        else:  # an attempt that moved no client is no relapse
+            found.append(replace(own, names=(), percent=100, relapses=max(0, own.relapses - 1)))
+    return found
+
+
+def _is_reduced(step: ChangeRecordsStep, name: SuspendedName) -> bool:
+    held = (item.before for item in step.changes if item.before and (step.zone, *item.after.key) == name.key)
+    return any(rest.value in dict(name.values) for before in held for rest in before.resting)
 
 
 def _decided_places(known: Suspensions, run: Run, application: ApplicationName) -> list[ApplicationPlace]:
