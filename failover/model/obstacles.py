@@ -31,7 +31,7 @@ class ObstacleKind(StrEnum):
     FOREIGN_RECORD = "foreign-record"
     """The DNS name points to no cluster of the policy."""
     UNMOVED_RECORD = "unmoved-record"
-    """A record that no run changes, such as an HTTPS record, leads clients of the DNS name to a cluster."""
+    """A record that no run changes, such as an HTTPS record or an unadopted AAAA record, leads clients of the DNS name to a cluster."""
 
 
 class Likelihood(Enum):

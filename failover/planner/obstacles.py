@@ -4,20 +4,21 @@ Some follow from the inventories and the records. The others come from the contr
 which are those of `validate --live`.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from failover.model.delivery import Tool
 from failover.model.dns_names import absolute_name, canonical_value
 from failover.model.ids import ClusterName, ZoneName
 from failover.model.inventory import ClusterInventory, PermissionProblem
+from failover.model.ipv6_steps import follows_ipv4
 from failover.model.obstacles import Likelihood, ObstacleKind, ObstacleScope
 from failover.model.policy import Application, Fleet, WorkloadRef
-from failover.model.records import RecordSet
+from failover.model.records import OwnedName, RecordSet, RecordType
 from failover.model.reverts import reverts_of
 from failover.model.text import join_abbreviated, without_name
 from failover.model.values import value_type
-from failover.model.zones import DNSName
+from failover.model.zones import DNSName, Zone
 from failover.planner.fleet_view import FleetView, published_values
 
 REVERTING = {
@@ -59,6 +60,8 @@ class ObstacleFacts:
     inventories: Mapping[ClusterName, ClusterInventory]
     record_sets: Mapping[tuple[ZoneName, str, str], RecordSet]
     checked: CheckedProblems
+    zones: Sequence[Zone]
+    owned: Collection[OwnedName]
 
     def replica_obstacles(self, application: Application) -> Iterator[ReplicaObstacle]:
         for cluster in application.clusters:
@@ -89,6 +92,8 @@ class ObstacleFacts:
                 yield NameObstacle(
                     kind=ObstacleKind.FOREIGN_RECORD, name=name, keeps=keeps, sentence=sentence
                 )
+            elif held is not None and follows_ipv4(application, name):
+                yield from self._staying_ipv6(application, name, held)
             for problem, scope in _covering(
                 self.checked.get(f"zone/{name.zone}", ()), absolute_name(name.name)
             ):
@@ -101,6 +106,37 @@ class ObstacleFacts:
                         keeps=self._kept_clusters(application, name, held, scope),
                         sentence=f"zone {name.zone}: {without_name(problem.sentence, name.zone)}",
                     )
+
+    def _staying_ipv6(
+        self, application: Application, name: DNSName, held: RecordSet
+    ) -> Iterator[NameObstacle]:
+        """An AAAA record that would stay while its A record moves: it is not adopted, or it has nowhere to go."""
+        kind = ObstacleKind.UNMOVED_RECORD
+        adopts = any(zone.adopt for zone in self.zones if zone.name == name.zone)
+        owns_ipv4, owns_ipv6 = (
+            adopts or (name.zone, application.name, held.name, family.value) in self.owned
+            for family in (RecordType.A, RecordType.AAAA)
+        )
+        named = self._kept_clusters(application, name, held, ObstacleScope(kind=kind))
+        if owns_ipv4 and not owns_ipv6:
+            sentence = (
+                f"{name.label} is not adopted, so its clients do not move with those of the A record: "
+                f"run `failover dns adopt {name.zone}`"
+            )
+            yield NameObstacle(kind=kind, name=name, keeps=named, sentence=sentence)
+            return
+        region_of, values = self.fleet.region_of, published_values(self.fleet.clusters)
+        with_ipv6 = [cluster for cluster in name.clusters if values.of(name, cluster)]
+        regions = {region_of[cluster] for cluster in with_ipv6}
+        elsewhere = [cluster for cluster in name.clusters if region_of[cluster] not in regions]
+        if len(regions) == 1 and elsewhere:
+            sentence = (
+                f"{name.label} can point only to {join_abbreviated(with_ipv6)}: "
+                f"add an `ipv6` endpoint to {join_abbreviated(elsewhere)}, or delete that record"
+            )
+            # Several clusters of one region can stand in for each other. The plan for the region's loss shows the rest.
+            keeps = named if len(with_ipv6) == 1 else frozenset[ClusterName]()
+            yield NameObstacle(kind=kind, name=name, keeps=keeps, sentence=sentence)
 
     def _kept_clusters(
         self, application: Application, name: DNSName, held: RecordSet | None, scope: ObstacleScope
@@ -163,4 +199,6 @@ def _facts_of(fleet: FleetView) -> ObstacleFacts:
         inventories=fleet.inventories,
         record_sets=fleet.record_sets,
         checked=fleet.snapshot.checked_problems,
+        zones=fleet.policy.zones,
+        owned=fleet.snapshot.owned,
     )

@@ -3,7 +3,9 @@
 from enum import Enum, auto
 
 from failover.model.ids import ClusterName
+from failover.model.ipv6_steps import follows_ipv4
 from failover.model.policy import Application
+from failover.model.values import replace
 from failover.planner.clients.needs import clients_in
 from failover.planner.fleet_view import FleetView
 
@@ -41,4 +43,7 @@ def presence_in(fleet: FleetView, application: Application, cluster: ClusterName
 
 
 def _clusters_with_full_share(fleet: FleetView, application: Application) -> frozenset[ClusterName]:
-    return clients_in(fleet, application).whole
+    """An AAAA record that a move has left behind does not bring the application back."""
+    clients = clients_in(fleet, application)
+    names = {name: held for name, held in clients.names.items() if not follows_ipv4(application, name)}
+    return (clients if len(names) == len(clients.names) else replace(clients, names=names)).whole

@@ -69,8 +69,11 @@ class DualStackFleet(AdaptiveFleet):
         return self.clock.now().mono - began
 
     def pages(self) -> str:
+        return self.conditions(Severity.PAGE)
+
+    def conditions(self, severity: Severity) -> str:
         conditions = conditions_of(self.controller.status(), self.clock.now().wall.timestamp())
-        return " ".join(condition.sentence for condition in conditions if condition.severity is Severity.PAGE)
+        return " ".join(condition.sentence for condition in conditions if condition.severity is severity)
 
 
 @asynccontextmanager
@@ -205,10 +208,30 @@ def test_a_drain_moves_the_a_record_and_keeps_the_replicas_that_a_stuck_aaaa_rec
     run_virtual(story())
 
 
-@pytest.mark.parametrize("cause", ["not-adopted", "would-be-empty"])
-def test_the_forecast_says_no_while_the_aaaa_record_is_stuck(cause: str) -> None:
+def test_after_its_adoption_the_same_drain_moves_the_aaaa_record_and_stops_the_replicas() -> None:
+    async def story() -> None:
+        async with with_stuck_ipv6("not-adopted") as fleet:
+            await fleet.move("drain")
+            replacements = fleet.running(SOUTH)
+            await fleet.clock.sleep(20)
+            assert "left over" not in fleet.conditions(Severity.WARN)
+            await fleet.ended((await fleet.ask("start", kind="adoption", domain="zone/example-test"))["run"])
+            await fleet.carry_out("drain", "north")
+            assert (fleet.named(AAAA), fleet.running(NORTH), fleet.running(SOUTH)) == (
+                (SOUTH, WEST),
+                0,
+                replacements,
+            )
+
+    run_virtual(story())
+
+
+@pytest.mark.parametrize("cause", CAUSES)
+def test_the_forecast_and_the_status_say_no_while_the_aaaa_record_is_stuck(cause: str) -> None:
     async def story() -> None:
         async with with_stuck_ipv6(cause) as fleet:
+            await fleet.ask("survivability")
+            assert "AAAA" in fleet.conditions(Severity.WARN)
             north = (await fleet.context.survivability()).outcomes[0]
             assert [(one.answer, "AAAA" in one.why) for one in north.forecasts] == [("no", True)]
 
@@ -231,9 +254,10 @@ def test_a_standby_without_ipv6_gets_the_a_record(lost: bool) -> None:
     run_virtual(story())
 
 
-def test_a_single_writer_is_not_drained_away_from_a_stuck_aaaa_record() -> None:
+@pytest.mark.parametrize("is_refused", [False, True], ids=["would-be-empty", "refused"])
+def test_a_single_writer_is_not_drained_away_from_a_stuck_aaaa_record(is_refused: bool) -> None:
     async def story() -> None:
-        made = dual_stack(ipv6=(NORTH,), name={"publish": Publish.FIRST})
+        made = dual_stack(ipv6=ALL if is_refused else (NORTH,), name={"publish": Publish.FIRST})
         (shop,) = made.applications
         writer = replace(
             shop.workloads[0],
@@ -242,8 +266,11 @@ def test_a_single_writer_is_not_drained_away_from_a_stuck_aaaa_record() -> None:
         )
         made = replace(made, applications=(replace(shop, workloads=(writer,)),))
         async with started(made, ipv4=(NORTH,), ipv6=(NORTH,), counts=(1, 0, 0)) as fleet:
-            answer = await fleet.ask("plan", kind="drain", domain="region/north")
-            assert answer["plan"]["applications"][0]["left_out"]["code"] == "empty-record-set"
+            if is_refused:
+                fleet.zone.refused_types.add(AAAA)
+                await fleet.clock.sleep(15)
+            (part,) = (await fleet.ask("plan", kind="drain", domain="region/north"))["plan"]["applications"]
+            assert part["left_out"]["code"] == ("in-vain" if is_refused else "empty-record-set")
 
     run_virtual(story())
 

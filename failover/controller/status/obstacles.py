@@ -21,6 +21,8 @@ def obstacle_rows(context: Context, status: Status) -> list[ObstacleRow]:
             (zone, *held.key): held for zone, state in observed.zones.items() for held in state.record_sets
         },
         checked=context.obstacle_checks.problems,
+        zones=context.policy.zones,
+        owned=context.journal.owned,
     )
     rows: dict[tuple[str, ...], ObstacleRow] = {}
     for application, shown in zip(context.policy.applications, status["applications"], strict=True):

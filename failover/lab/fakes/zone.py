@@ -408,6 +408,9 @@ class InMemoryZone:
         if self._world.primary.faults.refuse_updates:
             problems.append(refused_updates(f"zone {self.name}: the primary refuses updates (REFUSED)"))
         asked = {(self._absolute_name(name), kind) for name, kind in names}
+        for name, kind in sorted(asked):
+            if kind in self._world.refused_types:
+                problems.append(refused_updates(f"the primary refuses updates of {name} {kind}", name, kind))
         for item in state.record_sets:
             if item.key not in asked:
                 problems.append(f"{item.name}: a CNAME exists where another record type is expected")

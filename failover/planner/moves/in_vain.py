@@ -12,6 +12,7 @@ from failover.model.values import replace
 from failover.planner.clients.failing_checks import refused_part
 from failover.planner.fleet_view import FleetView
 from failover.planner.obstacles import NameObstacle, ReplicaObstacle, name_obstacles, replica_obstacles
+from failover.planner.records.record_changes import may_serve_apart
 from failover.planner.steps.builder import ApplicationSteps
 
 
@@ -24,7 +25,7 @@ def refuse_if_in_vain(fleet: FleetView, part: ApplicationSteps) -> ApplicationSt
         return part
     application, notes = fleet.policy.application(plan.application), dict[str, None]()
     for obstacle in _obstacles_met(fleet, application, plan):
-        if is_planned and not _leaves_only_ipv6(application, obstacle):
+        if is_planned and not _leaves_only_ipv6(fleet, application, obstacle):
             code = "foreign-record" if obstacle.kind is ObstacleKind.FOREIGN_RECORD else IN_VAIN
             sentence = f"the {kind} would be in vain: {obstacle.sentence}"
             refusal = Refusal(code=code, sentence=sentence, application=application.name, overridable=True)
@@ -72,9 +73,11 @@ def _obstacles_met(
             yield in_zone
 
 
-def _leaves_only_ipv6(application: Application, obstacle: ReplicaObstacle | NameObstacle) -> bool:
+def _leaves_only_ipv6(
+    fleet: FleetView, application: Application, obstacle: ReplicaObstacle | NameObstacle
+) -> bool:
     """Whether only the AAAA record beside an A record stays. The move then takes the other clients, and keeps the replicas."""
-    is_of_one_record = obstacle.kind in (ObstacleKind.UPDATES_REFUSED, ObstacleKind.FOREIGN_RECORD)
-    return (
-        is_of_one_record and isinstance(obstacle, NameObstacle) and follows_ipv4(application, obstacle.name)
-    )
+    # An obstacle of the whole DNS name is listed for its A record too, and refuses the move there.
+    if not isinstance(obstacle, NameObstacle) or not follows_ipv4(application, obstacle.name):
+        return False
+    return obstacle.kind is ObstacleKind.FOREIGN_RECORD or may_serve_apart(fleet, application)
