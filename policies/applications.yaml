@@ -28,7 +28,7 @@ spec:
   windows:                 # more replicas in India while it is day there
     - {name: day-in-india, cron: "0 8 * * mon-fri", timezone: Asia/Kolkata, duration: 9h, weights: {region/ap-south: 3}}
   dns:
-    - {name: shop.example.test, zone: example-test, type: A, ttl: 60s, publish: all}
+    - {name: shop.example.test, zone: example-test, ttl: 60s, publish: all}
   probe: {kind: https, path: /shop/healthz, host: shop.example.test}   # a failure of this probe moves this application only
 ---
 apiVersion: failover/v1alpha1

@@ -45,6 +45,7 @@ LONG = (
     "differential/",
     "disasters/test_disasters.py",
     "dnszones/test_runs_at_cloudflare_and_azure.py",
+    "dnszones/test_runs_with_both_families.py",
     "dnszones/test_selftest.py",
     "docs/",
     "docs/test_pages.py::test_what_is_looked_up[docs/development/simulation.md]",
