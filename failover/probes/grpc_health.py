@@ -8,6 +8,7 @@ from google.protobuf.message import DecodeError
 from google.protobuf.wrappers_pb2 import Int32Value, StringValue
 from h2 import events
 from h2.connection import H2Connection
+from h2.errors import ErrorCodes
 from h2.exceptions import H2Error
 
 from failover.model.observation import Outcome, ProbeDefinition, ProbeKind, ProbeResult
@@ -21,6 +22,8 @@ from failover.probes.tls import expiring_certificate
 METHOD, STREAM, SERVING = "/grpc.health.v1.Health/Check", 1, 1
 PREFIX_BYTES = 5
 """Each message follows a compression flag and its length."""
+FRAME_HEAD_BYTES, GOAWAY = 9, 7
+"""The head of an HTTP/2 frame begins with three bytes for the length, and one for the type."""
 STATES = {0: "UNKNOWN", 2: "NOT_SERVING", 3: "SERVICE_UNKNOWN"}
 ERRORS = {
     b"4": (Outcome.TIMEOUT, "DEADLINE_EXCEEDED"),
@@ -33,6 +36,8 @@ ERRORS = {
     b"16": (Outcome.LOCAL, "UNAUTHENTICATED"),
 }
 """By `grpc-status`. The `local` ones correspond to HTTP 403, 429 and 401."""
+UNAVAILABLE = {b":status": b"200", b"grpc-status": b"14"}
+"""What a gRPC client makes of a request that the server drops."""
 NOT_GRPC = ProbeResult(outcome=Outcome.WRONG_ANSWER, detail="the answer is not gRPC")
 
 
@@ -81,12 +86,18 @@ async def _exchange(connection: H2Connection, streams: Streams) -> tuple[dict[by
     headers, body, read = dict[bytes, bytes](), b"", 0
     while read < BODY_MAX:
         writer.write(connection.data_to_send())
-        if not (data := await reader.read(BODY_MAX)):
-            raise EOFError
-        if not read and data.startswith(b"HTTP/"):
+        head = await reader.readexactly(FRAME_HEAD_BYTES)
+        length, kind = int.from_bytes(head[:3]), head[3]
+        if length > BODY_MAX:  # also the text of another protocol, such as "HTTP/1.1"
             break
-        read += len(data)
-        for event in connection.receive_data(data):
+        payload = await reader.readexactly(length)
+        read += len(head) + length
+        if kind == GOAWAY:
+            # h2 would reject every later frame, but a server still answers the streams that its GOAWAY covers (RFC 9113, 6.8).
+            if _promises_an_answer(payload):
+                continue
+            return UNAVAILABLE | headers, body
+        for event in connection.receive_data(head + payload):
             if isinstance(event, events.ResponseReceived | events.TrailersReceived):
                 headers.update((name, value) for name, value in event.headers)
             elif isinstance(event, events.DataReceived):
@@ -94,8 +105,14 @@ async def _exchange(connection: H2Connection, streams: Streams) -> tuple[dict[by
             elif isinstance(event, events.StreamEnded):
                 return headers, body
             elif isinstance(event, events.StreamReset):
-                return {b":status": b"200", b"grpc-status": b"14"} | headers, body
+                return UNAVAILABLE | headers, body
     return headers, body
+
+
+def _promises_an_answer(goaway: bytes) -> bool:
+    """Whether this payload of a GOAWAY reports no error, and the last stream that it accepts is ours or a later one."""
+    last_stream, error_code = int.from_bytes(goaway[:4]), int.from_bytes(goaway[4:8])
+    return last_stream >= STREAM and error_code == ErrorCodes.NO_ERROR
 
 
 def _classify(definition: ProbeDefinition, headers: dict[bytes, bytes], body: bytes) -> ProbeResult:

@@ -4,7 +4,7 @@ import asyncio
 import logging
 import ssl
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -12,7 +12,9 @@ from typing import Any
 
 import grpc
 import pytest
+from hyperframe.frame import GoAwayFrame, SettingsFrame
 
+from failover.lab.free_ports import free_ports
 from failover.model.ids import ApplicationName
 from failover.model.observation import (
     ByName,
@@ -261,3 +263,57 @@ async def test_an_http_server_fails_a_grpc_probe(prober: ProberSet) -> None:
     async with site() as there:
         result = await prober.probe(definition(there.port, options=ProbeOptions(grpc_service="")))
     assert (result.outcome, result.detail) == (Outcome.WRONG_ANSWER, "the answer is not gRPC")
+
+
+@pytest.mark.parametrize(
+    ("last_stream", "error_code"), [(0, 0), (1, 2)], ids=["not accepted", "internal error"]
+)
+async def test_a_goaway_without_an_answer_means_unavailable(
+    prober: ProberSet, last_stream: int, error_code: int
+) -> None:
+    async def go_away(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        goaway = GoAwayFrame(last_stream_id=last_stream, error_code=error_code)
+        writer.write(SettingsFrame().serialize() + goaway.serialize())
+        with suppress(ConnectionError):
+            await reader.read()
+        writer.close()
+
+    async with await asyncio.start_server(go_away, HOST, 0) as server:
+        port = server.sockets[0].getsockname()[1]
+        result = await prober.probe(definition(port, options=ProbeOptions(grpc_service="")))
+    assert (result.outcome, result.detail) == (Outcome.SERVER_ERROR, "gRPC UNAVAILABLE")
+
+
+NGINX_WITHOUT_KEEP_ALIVE = """
+daemon off; master_process off; pid nginx.pid; events {{}}
+http {{
+  access_log off; keepalive_timeout 0;
+  client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
+  server {{ listen {host}:{front} http2; location / {{ grpc_pass grpc://{host}:{back}; }} }}
+}}
+"""
+
+
+async def test_grpc_behind_nginx_that_sends_goaway_before_its_answer(
+    prober: ProberSet, nginx: str, tmp_path: Path
+) -> None:
+    async def ask(service: str) -> ProbeResult:
+        return await prober.probe(definition(front, options=replace(TOKEN, grpc_service=service)))
+
+    (front,) = free_ports(1)
+    async with grpc_server(tls=False) as back:
+        (tmp_path / "nginx.conf").write_text(
+            NGINX_WITHOUT_KEEP_ALIVE.format(host=HOST, front=front, back=back)
+        )
+        process = await asyncio.create_subprocess_exec(
+            nginx, "-p", tmp_path, "-e", "stderr", "-c", "nginx.conf"
+        )
+        try:
+            async with asyncio.timeout(30):
+                while (result := await ask("")).outcome is Outcome.REFUSED:  # noqa: ASYNC110 - nginx starts
+                    await asyncio.sleep(0.05)
+            assert (result.outcome, result.detail) == (Outcome.OK, "")
+            assert (await ask("cart")).detail == "gRPC health is NOT_SERVING"
+        finally:
+            process.kill()
+            await process.wait()
