@@ -16,7 +16,7 @@ from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.policy_source import FetchedPolicy, fetch_policy, load_local_policy
 from failover.cli.run_plan import confirm
-from failover.cli.views.objectives import ObjectiveChange, objective_changes
+from failover.cli.views.objectives import ObjectiveChange, objective_changes, stated_rpos
 from failover.cli.views.policy_diff import PolicyChange, changes_between, show_changes, with_consequences
 from failover.model import api
 from failover.model.codec import from_newer, to_plain
@@ -93,14 +93,17 @@ def _tell_limit(held: FetchedPolicy) -> None:
 
 
 def _objective_changes(place: Place, held: FetchedPolicy, bundle: Bundle) -> list[ObjectiveChange]:
-    """Forecasts both policies, if they differ and set any objective. Raises Stop, PolicyError."""
+    """Compares the objectives of both policies if they differ, with a forecast where one is needed. Raises Stop, PolicyError."""
     if not held.bundle.files or held.bundle.files == bundle.files:
         return []
-    policies = (load_bundle(replace(one, teams=held.teams)).policy for one in (held.bundle, bundle))
-    if not any(one.survives or one.rto_s for policy in policies for one in policy.applications):
-        return []
-    after = forecast_by(place, bundle)  # first, since an older controller refuses this one
-    return objective_changes(forecast_by(place, None)["objective_results"], after["objective_results"])
+    policies = [load_bundle(replace(one, teams=held.teams)).policy for one in (held.bundle, bundle)]
+    before, after = map(stated_rpos, policies)
+    if any(one.survives or one.rto_s for policy in policies for one in policy.applications):
+        after += forecast_by(place, bundle)[
+            "objective_results"
+        ]  # first, since an older controller refuses this one
+        before += forecast_by(place, None)["objective_results"]
+    return objective_changes(before, after)
 
 
 def preview_changes(place: Place, before: Bundle, after: Bundle) -> list[PolicyChange]:
