@@ -131,21 +131,25 @@ def load_local_policy(place: Place, *, with_teams: bool = True, **options: Any) 
 def refusing_changes(place: Place, result: LoadResult) -> LoadResult:
     """Makes an error of each unmet requirement that a push of the folder would be refused for.
 
-    Without a pushed policy to compare with, every application counts as added.
+    Without a pushed policy to compare with, everything counts as added. Raises PolicyError for a cluster's requirement.
     """
-    from failover.model.errors import FailoverError
-    from failover.policy.requirements import added_or_changed
+    from failover.model.errors import FailoverError, PolicyError
+    from failover.policy.requirements import added_clusters, added_or_changed
 
-    refused = result.unmet
-    if refused and place.is_pushed:
+    refused, clusters = result.unmet, result.unmet_clusters
+    if (refused or clusters) and place.is_pushed:
         try:
-            refused = added_or_changed(refused, policy_of(place).unmet)
+            accepted = policy_of(place)
+            refused = added_or_changed(refused, accepted.unmet)
+            clusters = added_clusters(clusters, accepted.unmet_clusters)
             if readable := fetch_policy(place).limited_to:  # nothing shows whether the others have changed
                 refused = {name: unmet for name, unmet in refused.items() if name in readable}
         except (Stop, FailoverError) as error:
             render.print_message(
                 f"every application counts as new, because the controller's policy cannot be read: {error}"
             )
+    if clusters:
+        raise PolicyError(clusters.values())
     return result.refusing(refused)
 
 

@@ -88,6 +88,8 @@ class FenceMode(StrEnum):
 
     POLICY = "policy"
     BEST_EFFORT = "best-effort"
+    WHERE_INSTALLED = "where-installed"
+    """The policy does not say. Each leader raises the cluster's fence if it has one, but no change waits for that."""
 
 
 class Writers(StrEnum):

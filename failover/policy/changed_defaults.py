@@ -6,7 +6,7 @@ A controller reports the names of the rows that its release has, so no version n
 
 import json
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from failover.model.databases import Database, Driver, Promote
@@ -54,6 +54,8 @@ class UpgradeFacts:
     unread: Collection[ClusterName] = ()
     ipv6_clusters: Collection[ClusterName] = ()
     """The fleet's clusters that have an IPv6 endpoint."""
+    cluster_probes: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    """Each cluster's `probe` as in the files."""
 
     @property
     def clusters(self) -> list[ClusterName]:
@@ -89,6 +91,7 @@ class DefaultEffect:
 def facts_of(bundle: Bundle, result: LoadResult) -> Iterator[UpgradeFacts]:
     """The policy's part of each application's facts. `result` is the loaded `bundle`."""
     documents, policy = documents_by_name(bundle, "Application"), result.policy
+    cluster_probes = {name: spec.get("probe") or {} for name, spec in _written_clusters(bundle)}
     for application in policy.applications:
         name = application.name
         team, used = result.teams.get(name), {use.database for use in application.databases}
@@ -100,10 +103,21 @@ def facts_of(bundle: Bundle, result: LoadResult) -> Iterator[UpgradeFacts]:
             databases=[database for database in policy.databases if database.name in used],
             manifests=result.manifests.get(name),
             bodies=bodies,
+            cluster_probes=cluster_probes,
             ipv6_clusters=[
                 entry.name for entry in policy.fleet.clusters if endpoint_values(entry, RecordType.AAAA)
             ],
         )
+
+
+def _written_clusters(bundle: Bundle) -> Iterator[tuple[str, Mapping[str, Any]]]:
+    for name, document in documents_by_name(bundle, "Cluster").items():
+        yield name, document["spec"]
+    for fleet in documents_by_name(bundle, "Fleet").values():
+        for provider in fleet["spec"].get("providers") or ():
+            for region in provider["regions"]:
+                for datacenter in region["datacenters"]:
+                    yield from ((cluster["name"], cluster) for cluster in datacenter["clusters"])
 
 
 def effects_on(facts: UpgradeFacts, defaults: Sequence[ChangedDefault]) -> Iterator[DefaultEffect]:
@@ -278,6 +292,16 @@ def _names_without_ttl(facts: UpgradeFacts) -> Iterator[str]:
     return (name.name.rstrip(".") for name in facts.application.dns if name.keeps_ttl)
 
 
+# -- probes ------------------------------------------------------------------------------------------------------------
+
+
+def _http_probes_without_port(facts: UpgradeFacts) -> Iterator[str]:
+    probes = {"its probe": facts.written.get("probe") or {}}
+    for cluster in sorted({*facts.clusters, *facts.application.clusters}):
+        probes[f"the probe of {cluster}"] = facts.cluster_probes.get(cluster, {})
+    return (part for part, probe in probes.items() if probe.get("kind") == "http" and "port" not in probe)
+
+
 CHANGED_DEFAULTS = (
     ChangedDefault(
         name="aaaa-moves-too",
@@ -373,6 +397,12 @@ CHANGED_DEFAULTS = (
         change="Argo CD's hooks now count, also in a failover: PreDelete, PostDelete, SyncFail and Skip are not created, and "
         "PreSync and PostSync run before and after the other objects",
         keep="To deploy it as an ordinary object, remove the annotation `argocd.argoproj.io/hook`",
+    ),
+    ChangedDefault(
+        name="http-probes-port-80",
+        concerned=_http_probes_without_port,
+        change="a probe with `kind: http` and no `port` now goes to port 80. If nothing answers there, that counts as an outage",
+        keep="If plain HTTP is served on port 443, write `port: 443`",
     ),
 )
 NAMES = tuple(default.name for default in CHANGED_DEFAULTS)

@@ -253,7 +253,7 @@ def compile_fleet(item: Parsed) -> Fleet:
                                 in_cluster=one.access.in_cluster,
                                 exec_allowed=tuple(one.access.exec_allowed),
                             ),
-                            fence=FenceMode(one.fence or "best-effort"),
+                            fence=FenceMode(one.fence or FenceMode.WHERE_INSTALLED),
                             hold_replicas=one.hold_replicas,
                             data_probe=_probe(item, one.probe),
                             heartbeat_sha256="".join(one.heartbeat_sha256[:1]),
@@ -298,7 +298,7 @@ def _probe(item: Parsed, probe: Probe) -> DataProbe:
     )
     return DataProbe(
         probe=GRPC_KINDS.get(probe.kind) or ProbeKind(probe.kind),
-        port=probe.port,
+        port=probe.tcp_port,
         server_name=probe.server_name or "",
         host=probe.host or "",
         path=path,

@@ -79,8 +79,11 @@ def load_bundle(bundle: Bundle, confinement: Confinement | None = None) -> LoadR
         for name, application in result.unmet.items()
     }
     open_grants = {key: _relative(problem, root) for key, problem in result.open_grants.items()}
+    unmet_clusters = {name: _relative(problem, root) for name, problem in result.unmet_clusters.items()}
     warnings = tuple(_relative(one, root) for one in result.warnings)
-    return replace(result, warnings=warnings, unmet=unmet, open_grants=open_grants)
+    return replace(
+        result, warnings=warnings, unmet=unmet, unmet_clusters=unmet_clusters, open_grants=open_grants
+    )
 
 
 def _relative(problem: Problem, root: Path) -> Problem:

@@ -192,7 +192,8 @@ class ClusterFacts(DomainFacts):
     fence: Literal["policy", "best-effort"] | None = Field(
         None,
         description="How the cluster rejects changes from a controller that is no longer the leader. `policy`: by the "
-        "admission policy of `failover rbac --fence`. `best-effort`: by `resourceVersion` alone. Must be set, to "
+        "admission policy of `failover rbac --fence`. `best-effort`: by `resourceVersion` alone. "
+        "Default: by the admission policy, if the cluster has it. Must be set, to "
         "either value, if an application in mode `auto` is placed in the cluster.",
     )
     hold_replicas: bool = Field(

@@ -44,7 +44,13 @@ from failover.policy.manifests.stored_versions import stored_manifests
 from failover.policy.marked import MarkedDocument
 from failover.policy.parsing import parse
 from failover.policy.read_documents import ReadDocuments
-from failover.policy.requirements import UnmetByApplication, problems_in, unmet_requirements
+from failover.policy.requirements import (
+    UnmetByApplication,
+    UnmetByCluster,
+    problems_in,
+    unmet_by_clusters,
+    unmet_requirements,
+)
 from failover.policy.teams.overlay import Team, manifests_of, teams_of, with_objects
 from failover.policy.teams.push import TeamPush
 from failover.policy.teams.reach import Reach
@@ -84,6 +90,8 @@ class LoadResult:
     reach: Reach = field(default_factory=lambda: Reach((), {}, ()), compare=False, repr=False)
     unmet: UnmetByApplication = field(default_factory=dict)
     """The applications that work, but that are refused if they are added or changed. `warnings` says why."""
+    unmet_clusters: UnmetByCluster = field(default_factory=dict)
+    """The same for clusters."""
     open_grants: OpenGrants = field(default_factory=dict)
     """The grants that strangers would match. They give no role, and are refused if they are added or changed."""
 
@@ -105,6 +113,10 @@ def _as_warnings(unmet: UnmetByApplication) -> list[Problem]:
         )
         for problem in sort_problems(problems_in(unmet))
     ]
+
+
+def _cluster_warnings(unmet: UnmetByCluster) -> list[Problem]:
+    return [replace(problem, warning=True) for problem in unmet.values()]
 
 
 def load_directory(directory: Path) -> Policy:
@@ -179,9 +191,11 @@ def load_texts(
         )
         parsed, teams, reach, excess = _add_teams(parsed, read, found, root)
         unmet = unmet_requirements(documents_of(parsed, ApplicationDocument), found.manifests)
+        unmet_clusters = unmet_by_clusters(documents_of(parsed, FleetDocument))
         return LoadResult(
             policy=_compile_and_check(parsed, found.workloads, excess, root),
-            warnings=(*warnings, *_as_warnings(unmet)),
+            warnings=(*warnings, *_as_warnings(unmet), *_cluster_warnings(unmet_clusters)),
+            unmet_clusters=unmet_clusters,
             unmet=unmet,
             open_grants=open_grants(parsed),
             files=tuple(sorted(texts)),
@@ -283,8 +297,10 @@ def _load(
     manifests = _load_manifests(parsed, before, root, render)
     parsed, teams, reach, excess = _add_teams(parsed, read, manifests, directory)
     unmet = unmet_requirements(documents_of(parsed, ApplicationDocument), manifests.manifests)
+    unmet_clusters = unmet_by_clusters(documents_of(parsed, FleetDocument))
     return LoadResult(
         unmet=unmet,
+        unmet_clusters=unmet_clusters,
         open_grants=open_grants(parsed),
         teams=teams,
         reach=reach,
@@ -293,6 +309,7 @@ def _load(
             *warnings,
             *map(_on_one_line, manifests.warnings),
             *_as_warnings(unmet),
+            *_cluster_warnings(unmet_clusters),
             *map(_on_one_line, _misspellings(parsed, root, render, kinds) if kinds is not None else ()),
         ),
         files=tuple(sorted(files)),

@@ -86,7 +86,10 @@ class Probe(RequestCredentials):
         "https",
         description="How to probe: with an HTTPS request, an HTTP request, a TCP connection, or gRPC's health protocol with or without TLS.",
     )
-    port: Port = Field(443, description="TCP port.")
+    port: Port | None = Field(
+        None,
+        description="TCP port. Default: 80 for `http`, and otherwise 443. Required for `grpc-plaintext`.",
+    )
     server_name: HostName | None = Field(
         None, description="TLS server name (SNI). Default: the endpoint's `hostname`."
     )
@@ -106,6 +109,11 @@ class Probe(RequestCredentials):
     body_contains: OneLine = Field(
         "", max_length=256, description="Text that the first 64 KiB of the answer must contain."
     )
+
+    @property
+    def tcp_port(self) -> int:
+        """An earlier release accepted `grpc-plaintext` without a port, and used 443. Such a probe still does."""
+        return self.port or (80 if self.kind == "http" else 443)
 
 
 class ClusterProbe(Probe):

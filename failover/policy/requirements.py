@@ -11,22 +11,35 @@ before, and refuses the rest:
 | `validate` | the controller's policy, if it was pushed |
 | `deploy`, if the controller reads a folder | the last two deployed versions |
 
-To add a requirement, list its function in `REQUIREMENTS`.
+To add a requirement, list its function in `REQUIREMENTS`. A cluster's (`LoadResult.unmet_clusters`) is refused by `policy push`,
+`validate` and a first `install`, unless that cluster missed it before.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from failover.model.ids import ApplicationName
+from failover.model.ids import ApplicationName, ClusterName
 from failover.model.objects import Manifests
 from failover.model.reasons import Problem
 from failover.policy.compile import Parsed
+from failover.policy.lint.known_names import clusters_with_paths
+from failover.policy.lint.probes import missing_port_problems
 from failover.policy.manifests.jobs import unscoped_job_problems, unsuspended_template_problems
 
 StricterRule = Callable[[Parsed, Manifests | None], Iterable[Problem]]
 """Takes an Application document and its manifests in effect, and yields the errors."""
-REQUIREMENTS: tuple[StricterRule, ...] = (unscoped_job_problems, unsuspended_template_problems)
+
+
+def _probe_port_problems(item: Parsed, _: Manifests | None) -> Iterator[Problem]:
+    return missing_port_problems(item, ("spec", "probe"), item.document.spec.probe)
+
+
+REQUIREMENTS: tuple[StricterRule, ...] = (
+    _probe_port_problems,
+    unscoped_job_problems,
+    unsuspended_template_problems,
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,6 +52,7 @@ class Unmet:
 
 
 UnmetByApplication = Mapping[ApplicationName, Unmet]
+UnmetByCluster = Mapping[ClusterName, Problem]
 
 
 def unmet_requirements(
@@ -52,6 +66,19 @@ def unmet_requirements(
             objects = frozenset(_contents(own) if own is not None else ())
             unmet[name] = Unmet(problems=problems, spec=item.marked.get("spec"), objects=objects)
     return unmet
+
+
+def unmet_by_clusters(fleets: Iterable[Parsed]) -> UnmetByCluster:
+    unmet = {}
+    for item in fleets:
+        for path, cluster in clusters_with_paths(item):
+            for problem in missing_port_problems(item, (*path, "probe"), cluster.probe):
+                unmet[ClusterName(cluster.name)] = problem
+    return unmet
+
+
+def added_clusters(unmet: UnmetByCluster, accepted: UnmetByCluster) -> UnmetByCluster:
+    return {name: problem for name, problem in unmet.items() if name not in accepted}
 
 
 def _contents(manifests: Manifests) -> Iterator[tuple[str, int | None, str]]:

@@ -264,3 +264,32 @@ def test_a_stored_version_creates_no_hook_for_deletion_in_any_later_run() -> Non
         await site.fleet.stop()
 
     run_virtual(story())
+
+
+def test_plaintext_grpc_needs_a_port_unless_it_was_accepted_without(tmp_path: Path) -> None:
+    folder, portless = tmp_path / "policies", {"kind": "grpc-plaintext"}
+
+    def with_portless_probes(*addresses: str) -> Bundle:
+        fleet = FLEET
+        for address in addresses:
+            fleet = fleet.replace(f"[{address}]}}", f"[{address}]}}, probe: {{kind: grpc-plaintext}}")
+        (folder / "fleet.yaml").write_text(fleet)
+        return packed(folder)
+
+    describe(folder, "old", probe=portless)
+    first = with_portless_probes("192.0.2.1")
+    accepted = load_bundle(first)
+    assert accepted.policy.fleet.clusters[0].data_probe.port == 443
+    assert sum("no usual port" in warning.sentence for warning in accepted.warnings) == 2
+    with pytest.raises(PolicyError, match="no usual port"):
+        validate(Place(state=tmp_path / "state", policies=folder), live=False, output=render.Format.JSON)
+
+    async def story(pushes: Pushes) -> None:
+        with pytest.raises(PolicyError, match=r"^fleet.yaml:.*regions\[1\].*no usual port"):
+            await pushes.push(with_portless_probes("192.0.2.1", "192.0.2.2"))
+        await pushes.push(with_portless_probes())
+        with pytest.raises(PolicyError, match=r"^new.yaml:.*spec.probe: .*no usual port"):
+            await pushes.push(packed(describe(folder, "new", probe=portless)))
+        await pushes.push(first)
+
+    play(story, first, tmp_path)

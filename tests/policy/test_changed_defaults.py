@@ -190,3 +190,24 @@ def test_a_hook_that_an_earlier_release_has_stored(tmp_path: Path) -> None:
     objects = (*manifests.objects[:-1], replace(manifests.objects[-1], body=json.dumps(body)))
     stored = replace(bundle, manifests=(replace(manifests, objects=objects),))
     assert named(stored) == {"argo-hooks-count": ("ConfigMap/farewell",)}
+
+
+@pytest.mark.parametrize(
+    ("probe", "expected"),
+    [
+        ({"kind": "http"}, ("its probe", "the probe of east", "the probe of west")),
+        ({"kind": "http", "port": 443}, None),
+        ({"kind": "tcp"}, None),
+    ],
+)
+def test_an_http_probe_without_a_port_is_named(
+    tmp_path: Path, probe: dict[str, Any], expected: object
+) -> None:
+    file = write_policy(tmp_path, shop(probe=probe)) / "fleet.yaml"
+    fleet = yaml.safe_load(file.read_text())
+    for region in fleet["spec"]["providers"][0]["regions"]:
+        region["datacenters"][0]["clusters"][0]["probe"] = dict(probe)
+    file.write_text(yaml.safe_dump(fleet))
+    assert (
+        named(bundle_of(load(tmp_path, elsewhere=True), tmp_path, b"")).get("http-probes-port-80") == expected
+    )

@@ -30,11 +30,20 @@ def warnings_of(folder: Path, **spec: object) -> str:
 
 
 @pytest.mark.parametrize(
-    ("probe", "warns"),
-    [({"kind": "http"}, True), ({"kind": "http", "port": 443}, False), ({"kind": "https"}, False)],
+    ("probe", "port"),
+    [
+        ({"kind": "http"}, 80),
+        ({"kind": "http", "port": 443}, 443),
+        ({"kind": "https"}, 443),
+        ({"kind": "grpc"}, 443),
+        ({"kind": "grpc-plaintext", "port": 50051}, 50051),
+    ],
 )
-def test_an_http_probe_without_a_port_gets_a_warning(tmp_path: Path, probe: object, warns: bool) -> None:
-    assert ("`port: 80`" in warnings_of(tmp_path, probe=probe)) is warns
+def test_a_probe_goes_to_the_usual_port_of_its_kind(tmp_path: Path, probe: object, port: int) -> None:
+    assert "port" not in warnings_of(tmp_path, probe=probe).replace(str(tmp_path), "")
+    (web,) = (one for one in load(tmp_path).policy.applications if one.name == "web")
+    assert web.data_probe is not None
+    assert web.data_probe.port == port
 
 
 def test_a_misplaced_standby_points_to_workloads(tmp_path: Path) -> None:

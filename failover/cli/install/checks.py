@@ -18,7 +18,7 @@ from failover.cli.install.site import Data, Site
 from failover.cli.install.survey import Layout
 from failover.model.codec import to_plain
 from failover.model.endpoints import is_reachable
-from failover.model.policy import FenceMode, Mode, Policy
+from failover.model.policy import Mode, Policy
 from failover.model.text import join_abbreviated
 from failover.policy.confinement import with_files_in
 from failover.policy.lint.fleet import REFERENCES_NEEDED, VANTAGES_FOR_AUTO
@@ -126,13 +126,6 @@ def needed_for_auto(policy: Policy) -> Iterator[str]:
         yield (
             "two addresses outside your regions, which vantages use to check their "
             "own network: pass --reference ADDRESS twice"
-        )
-    if unfenced := [
-        one.name for one in fleet.clusters if one.fence not in (FenceMode.POLICY, FenceMode.BEST_EFFORT)
-    ]:
-        yield (
-            "a `fence` setting (how a cluster rejects a former leader's changes) in the "
-            f"policy's cluster entries for {join_abbreviated(unfenced)}"
         )
     if silent := [
         one.name for one in fleet.clusters if not is_reachable(one) and one.name not in fleet.witnesses

@@ -152,6 +152,8 @@ class Installer:
             raise PolicyError(one for found in result.manifest_problems.values() for one in found)
         if not has_store and self._restored is None:
             refuse_added_open_grants(result.open_grants, ())
+            if result.unmet_clusters:
+                raise PolicyError(result.unmet_clusters.values())
         bundle_of(result, place.policies, b"")  # refuses a policy that holds a secret
         self._client = access.ClientFile(self._fleet)
         self._client_before = self._client.context

@@ -40,7 +40,7 @@ from failover.policy.bundle import Bundle, bundle_of, for_reader
 from failover.policy.confinement import load_bundle, named_files
 from failover.policy.consequences import consequences_of
 from failover.policy.lint.issuers import refuse_added_open_grants
-from failover.policy.requirements import added_or_changed, problems_in
+from failover.policy.requirements import added_clusters, added_or_changed, problems_in
 from failover.policy.teams.review import invalidated_pushes, shadowed_fields
 
 CLUSTERS_CHECKED = 20
@@ -209,18 +209,22 @@ class PolicyCommands:
     async def _check_requirements(
         self, source: StoredPolicySource, result: LoadResult, revisions: Sequence[PolicyRevision]
     ) -> None:
-        """Raises PolicyError if the push adds or changes an application that misses a requirement. A rollback does neither."""
+        """Raises PolicyError if the push adds or changes an application or cluster that misses a requirement. A rollback does neither."""
         refused = added_or_changed(result.unmet, source.result.unmet if source.result else {})
+        clusters = added_clusters(
+            result.unmet_clusters, source.result.unmet_clusters if source.result else {}
+        )
         for revision in reversed(revisions):
-            if not refused:
+            if not refused and not clusters:
                 break
             with suppress(PolicyError):  # a revision that cannot be read spares nothing
                 earlier = await asyncio.to_thread(
                     load_bundle, await read_bundle(self._store, revision.number)
                 )
                 refused = added_or_changed(refused, earlier.unmet)
-        if refused:
-            raise PolicyError(problems_in(refused))
+                clusters = added_clusters(clusters, earlier.unmet_clusters)
+        if refused or clusters:
+            raise PolicyError([*problems_in(refused), *clusters.values()])
 
     def _check_sign_on(self, after: Policy, request: api.Pushing) -> None:
         """Raises UsageError while a controller could not read the policy, and Refused if it lets a denied person in

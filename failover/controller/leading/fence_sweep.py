@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from failover.controller.runs.apply_changes import effect_entry
+from failover.controller.runs.raise_fence import uses_fence
 from failover.controller.runs.send import send
 from failover.controller.state.context import Context
 from failover.execution.guards.permits import FENCE_RULES, grant_fence
@@ -18,7 +19,6 @@ from failover.model.errors import StoreError
 from failover.model.ids import ApplicationName, Epoch, IntentId, RunId, StepId
 from failover.model.journal import IntentRecorded
 from failover.model.permit import Permit
-from failover.model.policy import FenceMode
 from failover.model.records import FenceRecord, RecordChange, ZoneChange, ZoneState
 from failover.model.values import replace
 from failover.status.controller_rows import Fences
@@ -60,7 +60,7 @@ class FenceSweep:
         clusters = [
             one.name
             for one in policy.fleet.clusters
-            if one.fence is FenceMode.POLICY
+            if uses_fence(context, one)
             and (one.name not in observed.read_at or one.name in observed.inventory_errors)
             and one.name not in self._raised
         ]
@@ -74,7 +74,7 @@ class FenceSweep:
         for entry in context.policy.fleet.clusters:
             seen = observed.inventories.get(entry.name)
             readable = entry.name in observed.read_at and entry.name not in observed.inventory_errors
-            if entry.fence is FenceMode.POLICY and readable and seen and (seen.fence_epoch or 0) < low:
+            if uses_fence(context, entry) and readable and seen and (seen.fence_epoch or 0) < low:
                 yield (
                     entry.name,
                     RaiseFence(

@@ -13,10 +13,18 @@ from failover.execution.runs.step_gate import FENCE_NOT_RAISED
 from failover.model.changes import Intent, RaiseFence
 from failover.model.ids import ClusterName, Epoch, RunId, StepId
 from failover.model.journal import Entry, Run
-from failover.model.policy import FenceMode
+from failover.model.policy import ClusterEntry, FenceMode
 from failover.model.reasons import Refusal
 
 RETRY_S = 0.5
+
+
+def uses_fence(context: Context, entry: ClusterEntry) -> bool:
+    """Whether leaders raise this cluster's fence. Without the admission policy, a raised fence does nothing."""
+    if entry.fence is FenceMode.WHERE_INSTALLED:
+        seen = context.observed.inventories.get(entry.name)
+        return seen is not None and seen.fence_epoch is not None
+    return entry.fence is FenceMode.POLICY
 
 
 class FenceRaiser:
@@ -40,7 +48,7 @@ class FenceRaiser:
         if epoch is None:
             return False
         uid = context.observed.identities.get(cluster, "")
-        if entry is None or entry.fence is not FenceMode.POLICY or (cluster, uid, epoch) in self._fenced:
+        if entry is None or not uses_fence(context, entry) or (cluster, uid, epoch) in self._fenced:
             return True
         change = RaiseFence(cluster=cluster, cluster_uid=uid, epoch=epoch)
         # The fence is no step of the plan, so its attempts are counted here: each intent needs an id of its own (I30).
@@ -56,6 +64,8 @@ class FenceRaiser:
             run, cluster, blocked
         )  # a successful read has cleared the reason, and this attempt may take long
         missing = await apply_changes(context, run, [(step, change)], parallel=1, completed=completed)
+        if not landed and step in missing and entry.fence is FenceMode.WHERE_INSTALLED:
+            return True  # the policy does not demand the fence, so it must not hold up a failover
         if not landed:
             if step in missing:  # otherwise nothing was tried: the run has halted, or the lease has ended
                 why = f"could not update the cluster's fence, which locks out earlier leaders: {missing[step] or 'no answer'}"

@@ -33,7 +33,6 @@ _HEADER_NAME = re.compile(r"[A-Za-z0-9][-A-Za-z0-9_.]*")
 
 
 def check_probe(item: Parsed, path: Path_, probe: Probe) -> Iterator[Problem]:
-    yield from _check_port(item, path, probe)
     for place, sentence in (*_misplaced_fields(probe), *credential_problems(probe)):
         yield item.marked.problem((*path, *place), sentence)
     if probe.kind not in TLS_KINDS and any(one.value_file for one in probe.headers):
@@ -140,11 +139,7 @@ def _secret_files(parsed: Sequence[Parsed]) -> Iterator[tuple[Parsed, Path_, str
             yield item, (*path, "probe", *place), os.path.normpath(path_of(item, file))
 
 
-def _check_port(item: Parsed, path: Path_, probe: Probe) -> Iterator[Problem]:
-    """Warns of a plain HTTP probe that uses the default port, which is that of HTTPS."""
-    if probe.kind in ("http", "grpc-plaintext") and "port" not in probe.model_fields_set:
-        sentence = (
-            f"has no `port`, so the probe sends plain HTTP to the default port {probe.port}: "
-            "set `port: 80`, or the port that serves HTTP"
-        )
-        yield item.marked.problem(path, sentence, warning=True)
+def missing_port_problems(item: Parsed, path: Path_, probe: Probe | None) -> Iterator[Problem]:
+    """gRPC without TLS has no usual port. This is a stricter rule (`requirements.py`)."""
+    if probe is not None and probe.kind == "grpc-plaintext" and probe.port is None:
+        yield item.marked.problem(path, "`kind: grpc-plaintext` has no usual port: set `port`")
