@@ -57,7 +57,7 @@ def test_a_fleet_begins_grows_and_loses_a_member(lab: LabProcesses, tmp_path: Pa
     assert "--name north-1" in newcomer.types("failover join north-1 --name other", ends=exits.ERROR)
     told = newcomer.types("failover unjoin west-1 --cascade --yes")
     assert "west-1 has left the fleet" in told
-    newcomer.types(next(line for line in told.splitlines() if "kubectl --context west-1" in line))
+    newcomer.types(next(line for line in told.splitlines() if "failover uninstall west-1" in line) + " --yes")
     newcomer.types("kubectl --context west-1 --namespace failover get serviceaccount failover", ends=1)
     newcomer.types("kubectl --context west-1 --namespace web get replicaset nginx", ends=1)
     assert "nginx" in newcomer.types("kubectl --context south-1 --namespace web get replicaset nginx")
@@ -95,6 +95,27 @@ def test_the_advice_of_join_reaches_the_cluster_that_was_meant(lab: LabProcesses
     spec = yaml.safe_load((newcomer.policies / "cluster-south.yaml").read_text())["spec"]
     assert (spec["region"], "endpoint" in spec) == ("south", True)
     assert (newcomer.policies / "cluster-the-admin.yaml").read_text() == first
+
+
+def test_a_second_fleet_takes_neither_the_first_one_s_cluster_nor_its_kubeconfig(
+    lab: LabProcesses, tmp_path: Path
+) -> None:
+    newcomer = Newcomer(lab.folder / "kubeconfig.yaml", tmp_path)
+
+    def in_folder(name: str, line: str, ends: int = exits.DONE) -> str:
+        own = f"unset FAILOVER_STATE FAILOVER_POLICIES; export XDG_STATE_HOME={tmp_path}/home"
+        return " ".join(newcomer.types(f"{own}; mkdir -p {name}; cd {name}; {line}", ends=ends).split())
+
+    in_folder("one", "failover init north-1 --fleet production")
+    before = (first := tmp_path / "home/failover/kubeconfigs/north-1.yaml").read_bytes()
+    assert "exists on this machine" in in_folder(
+        "two", "failover init south-1 --fleet production", exits.ERROR
+    )
+    assert "of fleet two-" in in_folder("two", "failover init south-1 && failover join west-1 --name north-1")
+    assert first.read_bytes() == before
+    assert "belongs to the fleet 'two-" in in_folder(
+        "one", "failover join west-1 --name north-1", exits.ERROR
+    )
 
 
 def test_a_witness_joins_gets_nothing_and_leaves(lab: LabProcesses, tmp_path: Path) -> None:

@@ -144,7 +144,7 @@ def init(
         ),
     ] = "",
     fleet: Annotated[
-        str, typer.Option("--fleet", help="Name of the fleet. Default: this machine's name.")
+        str, typer.Option("--fleet", help="Name of the fleet. Default: this folder's name, with a suffix.")
     ] = "",
     region: RegionOption = "",
     namespaces: Namespaces = False,

@@ -16,6 +16,7 @@ from failover.cli import exit_codes, render
 from failover.cli.actions.status import read_status
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.git_secrets import ignore_secrets_of
 from failover.cli.install.record import Record, read_record
 from failover.cli.membership.context_names import cluster_name_of, join_command
 from failover.cli.membership.endpoint import ensure_responder, private_ranges, resolve_endpoint
@@ -37,6 +38,7 @@ from failover.cli.membership.permissions import (
     JoinOptions,
     grant_permissions,
     provide_token,
+    refuse_mixing_fleets,
     uses_token_secret,
 )
 from failover.cli.membership.preview import WrittenByCluster, needs_preview, print_written, review
@@ -100,6 +102,8 @@ def join(place: Place, contexts: list[str], wanted: JoinOptions) -> None:
     for context in contexts:
         name = wanted.name or cluster_name_of(context)
         known[name] = join_one(place, context, replace(wanted, name=name), fleet, known)
+    if policy is not None:
+        ignore_secrets_of(policy, place.policies)
     if record is not None and not wanted.quiet:
         render.paragraph(install_advice(fleet.store, record, contexts, wanted.kubeconfig))
     elif fleet.store.remote is not None and not wanted.quiet:
@@ -260,6 +264,7 @@ async def _inspect(
     """Read the cluster's location and endpoint, and begin its document. Changes nothing."""
     cluster, wanted, file = member.cluster, member.wanted, member.policy_file
     found = await cluster.look()
+    refuse_mixing_fleets(member, found, known)
     _check_identity(member, found, known)
     way_in = await resolve_endpoint(cluster, wanted.endpoints.get(member.context, wanted.endpoint))
     if wanted.responder and way_in is None and "endpoint" not in read_cluster_spec(file, member.name):

@@ -115,11 +115,12 @@ class JoiningCluster:
         )
 
 
-def refuse_mixing_fleets(member: JoiningCluster, found: NodeLocation, *, is_first: bool) -> None:
-    """Raises LocalFault if the cluster, or the place of its kubeconfig, is another fleet's. `is_first`: the fleet is empty."""
+def refuse_mixing_fleets(member: JoiningCluster, found: NodeLocation, known: Mapping[str, str]) -> None:
+    """Raises LocalFault if the cluster, or the place of its kubeconfig, is another fleet's. `known`: the members."""
     if member.place.fleet and found.fleet not in ("", None, member.place.fleet.name):
         raise LocalFault(
-            f"the cluster belongs to the fleet {found.fleet!r}. After removing it from that fleet, run `kubectl "
+            f"the cluster belongs to the fleet {found.fleet!r}, not to {member.place.fleet.name!r}: check your "
+            "kubeconfig. To move the cluster, remove it from that fleet, then run `kubectl "
             f"--context {shlex.quote(member.context)} delete serviceaccount --namespace failover failover`"
         )
     noted = {
@@ -127,8 +128,9 @@ def refuse_mixing_fleets(member: JoiningCluster, found: NodeLocation, *, is_firs
         for file in sorted(member.kubeconfig.parent.glob("*.yaml"))
         if (uid := read_join_notes(file).get("uid"))
     }
-    if member.wanted.rebuilt or not noted:
+    if member.wanted.rebuilt or member.name in known or not noted:
         return
+    is_first = not known and not any(member.place.policies.glob("cluster-*.yaml"))
     if noted.get(member.kubeconfig, found.uid) != found.uid:
         other = member.kubeconfig
     elif is_first and found.uid not in noted.values():
@@ -152,7 +154,6 @@ async def grant_permissions(
     `refused`: the error if starting the responder needs an administrator. Raises Stop, TargetError.
     """
     cluster, name, fleet = member.cluster, ClusterName(member.name), result.policy.fleet.name
-    refuse_mixing_fleets(member, found, is_first=len(result.policy.fleet.clusters) == 1)
     deployed, pushed = member.fleet.deployed, member.fleet.pushed
     sources = [result, _with_new_cluster(name, pushed, result.policy)] if pushed else [result]
     coming = [one for source in sources for one in source.manifests.values() if name in one.clusters]
