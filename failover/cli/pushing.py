@@ -14,6 +14,7 @@ from failover.cli.actions.forecasting import forecast_by
 from failover.cli.client.sending import command
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
+from failover.cli.git_secrets import KEY_FILES, ignore_patterns
 from failover.cli.policy_source import FetchedPolicy, fetch_policy, load_local_policy
 from failover.cli.run_plan import confirm
 from failover.cli.views.objectives import ObjectiveChange, objective_changes, stated_rpos
@@ -260,6 +261,7 @@ def get(place: Place, revision: int, output: render.Format) -> None:
                 (folder / name.strip("/")).mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise Stop(exit_codes.ERROR, f"{error.filename} cannot be written: {error.strerror}") from None
+    ignore_patterns(folder, KEY_FILES)
     origin = f"revision {held.revision}" if held.revision else "the controller's folder"
     render.print_message(f"wrote {counted(len(held.bundle.files), 'policy file')} from {origin} to {folder}")
     if held.bundle.manifests:
