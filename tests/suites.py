@@ -65,6 +65,7 @@ LONG = (
     "gitops/",
     "install/test_parts.py",
     *(f"{_CHURN}[{server}]" for server in ("lab", "older")),
+    "kube/test_etcd_ports.py",
     "kube/test_holds.py",
     "kube/test_uninstall.py",
     "lab/test_database.py::test_a_switch",

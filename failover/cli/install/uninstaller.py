@@ -270,6 +270,9 @@ class Uninstaller:
             leftovers.show("Left on this machine:", leftovers.on_this_machine(self._place, self._policy))
         if self._everything and not self._is_complete:
             render.paragraph("Not everything is removed. The same command continues.")
+        elif self._everything:
+            names = ", ".join(site.name for site in self._fleets)
+            render.paragraph(f"No token, role or admission policy of failover is left in {names}.")
         elif has_removable and self._ends_the_fleet():
             render.paragraph(
                 "`failover uninstall --everything` deletes what is failover's in all clusters of the fleet."
