@@ -45,11 +45,12 @@ def _edit_application(
 
     def edit(text: str, kind: UpdateKind, change: Callable[[Data, list[PolicyUpdate]], None]) -> str:
         chosen = [update for update in updates if update.change is kind]
-        if not chosen:
-            return text
-        return edited(
-            file, text, lambda data: is_document(data, "Application", name) and change(data["spec"], chosen)
-        )
+
+        def change_document(data: Data) -> None:
+            if is_document(data, "Application", name):
+                change(data["spec"], chosen)
+
+        return edited(file, text, change_document) if chosen else text
 
     # Additions come first, because they may copy the placement of an entry that is then renamed or removed.
     text = edit(before, UpdateKind.ADD, _add_workloads)

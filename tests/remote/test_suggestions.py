@@ -40,7 +40,7 @@ def test_the_printed_lines_end_the_warning(shop: Shop, tmp_path: Path) -> None: 
         "applications.yaml",
         [("rename", "deployment/ledger/ledger", "ledger-v2"), ("add", "deployment/ledger/search", None)],
     )
-    assert (len(row["remove"]), len(row["add"])) == (1, 2)
+    assert (len(row["remove"]), len(row["add"])) == (1, 5), "the new entry is a block, like its neighbours"
 
     printed = viewer.run("policy suggest")
     assert "likely renamed: deployment/ledger/ledger" in printed

@@ -69,7 +69,11 @@ def document_text(before: str, document: Mapping[str, Any], growth: Growth | Non
     name, line_end = document["metadata"]["name"], "\r\n" if "\r\n" in before else "\n"
 
     def with_spec(text: str, spec: Mapping[str, Any]) -> str:
-        return edited(file, text, lambda data: is_document(data, "Cluster", name) and data.update(spec=spec))
+        def change(data: dict[str, Any]) -> None:
+            if is_document(data, "Cluster", name):
+                data["spec"] = spec
+
+        return edited(file, text, change)
 
     def followed_by(text: str, more: str) -> str:
         return text + (more if text.endswith(("\n", "\r")) else f"\n{more}").replace("\n", line_end)
