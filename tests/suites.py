@@ -28,6 +28,7 @@ LONG = (
     "cli/test_following.py",
     "cli/test_without_a_controller.py",
     "controller/test_archives_and_commits.py",
+    "controller/test_background_parts.py::test_the_watchdog_has_the_controller_restarted",
     "controller/test_database_losses.py::test_an_incomplete_rejoin_pages_until_the_member_replicates",
     "controller/test_interrupted_runs.py::test_the_run_ends_in_the_same_world",
     "controller/test_moves_by_the_estimate.py",

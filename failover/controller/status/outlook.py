@@ -10,7 +10,7 @@ from failover.status.document import Details
 EVERY_S = 30.0
 AFTER_CHANGE_S = 3.0
 PAUSE_FACTOR, PAUSE_FACTOR_AFTER_CHANGE = 100.0, 20.0
-"""The computation can delay a plan, so it uses at most 1/100 of the time, or 1/20 while there is no result."""
+"""The computation competes for the CPU, so it uses at most 1/100 of the time, or 1/20 while there is no result."""
 
 
 class LossOutlook:
