@@ -3,7 +3,7 @@
 `validate --live`, the forecast, `status` and the planning of planned moves all read this list, through `planner/obstacles.py`.
 A fault that shows in the plan itself, such as a missing workload or a record that failover cannot write, is not on it.
 
-To add an obstacle, add its kind here. If only a check of a zone or cluster can find it, let that check set
+To add an obstacle, add its kind here. If only a check of a zone, cluster or database can find it, let that check set
 `PermissionProblem.defeats`. Then add a case to `tests/controller/test_obstacles.py`.
 """
 
@@ -32,6 +32,8 @@ class ObstacleKind(StrEnum):
     """The DNS name points to no cluster of the policy."""
     UNMOVED_RECORD = "unmoved-record"
     """A record that no run changes, such as an HTTPS record or an unadopted AAAA record, leads clients of the DNS name to a cluster."""
+    ROLE_CHANGE_REFUSED = "role-change-refused"
+    """A database member lets failover read, but neither promote nor demote it."""
 
 
 class Likelihood(Enum):
@@ -46,9 +48,9 @@ class Likelihood(Enum):
 
 @value_type
 class ObstacleScope:
-    """What a problem of a zone or cluster certainly defeats.
+    """What a problem of a zone, cluster or database certainly defeats.
 
-    `subject`: one DNS name (absolute), or one workload (`kind/namespace/name`); "" for all of them. `record_type`: "" for every
+    `subject`: one DNS name (absolute), workload (`kind/namespace/name`) or database member's cluster; "" for all of them. `record_type`: "" for every
     type of that DNS name. `clusters`: where an unmoved record leads, if that is known. `application`: set if only its
     DNS names are concerned.
     """

@@ -196,6 +196,6 @@ class Snapshot:
     uncovered_names: Mapping[tuple[ApplicationName, ClusterName], str] = field(default_factory=dict)
     """Empty standby clusters whose certificate does not cover a DNS name of the application, with the reason."""
     checked_problems: Mapping[str, Sequence[PermissionProblem]] = field(default_factory=dict)
-    """By `zone/NAME` and `cluster/NAME`: the problems that defeat a move, as the latest check found them."""
+    """By `zone/NAME`, `cluster/NAME` and `database/NAME`: the problems that defeat a move, as the latest check found them."""
     step_ledgers: StepLedgers = field(default_factory=dict)
     volumes: VolumeStates = field(default_factory=dict)

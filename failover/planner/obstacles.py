@@ -1,7 +1,7 @@
 """Finds an application's obstacles (`model/obstacles.py`), for the forecast, the status and the planning of planned moves.
 
 Some follow from the inventories and the records. The others come from the controller's latest checks of zones and clusters,
-which are those of `validate --live`.
+which are those of `validate --live`. `databases/situation.py` finds the obstacles of a database.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -28,7 +28,7 @@ REVERTING = {
     Tool.HELM: "a `helm upgrade`",
 }
 CheckedProblems = Mapping[str, Sequence[PermissionProblem]]
-"""The problems that defeat a move, by `zone/NAME` or `cluster/NAME`."""
+"""The problems that defeat a move, by `zone/NAME`, `cluster/NAME` or `database/NAME`."""
 
 
 @value_type

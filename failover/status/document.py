@@ -583,7 +583,7 @@ class NotifierRow(TypedDict):
 class ObstacleRow(TypedDict):
     """A fault that certainly defeats a move of these applications. `sentence` is about the first.
 
-    `place`: `zone/NAME` or `cluster/NAME`. `lost`: the lost clusters whose failover it defeats now.
+    `place`: `zone/NAME`, `cluster/NAME` or `database/NAME`. `lost`: the lost clusters whose failover it defeats now.
     """
 
     kind: str

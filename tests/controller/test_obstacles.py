@@ -19,7 +19,7 @@ from failover.model.records import RecordSet, RecordType
 from tests.controller.test_connection_drain import shop_policy
 from tests.controller.test_drills import MONTHLY, end, records, say
 from tests.paging.stories import PAGER
-from tests.support.database_fleet import CLUSTERS, NORTH, DatabaseFleet, play
+from tests.support.database_fleet import CLUSTERS, NORTH, ORDERS, SOUTH, DatabaseFleet, database_policy, play
 from tests.support.policies import NAME, WEB
 
 BLOG, BLOG_NAME = replace(WEB, namespace="blog"), "blog.example.test."
@@ -88,7 +88,10 @@ CASES: dict[ObstacleKind, tuple[Callable[[DatabaseFleet], None], str]] = {
     ),
 }
 """How to cause each obstacle, and the words with which every reader names it."""
-every_obstacle = pytest.mark.parametrize("kind", ObstacleKind)
+every_obstacle = pytest.mark.parametrize(
+    "kind", [kind for kind in ObstacleKind if kind is not ObstacleKind.ROLE_CHANGE_REFUSED]
+)
+"""That one needs a database, and has its own test."""
 
 
 async def validated(fleet: DatabaseFleet) -> dict[ObstacleKind, str]:
@@ -179,6 +182,29 @@ def test_after_a_loss_it_refuses_nothing_and_pages(kind: ObstacleKind) -> None:
             assert page not in fleet.pages()
 
     play(story, two_applications())
+
+
+def test_every_reader_knows_of_a_standby_database_that_may_not_be_promoted() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        assert fleet.controller is not None
+        assert (await forecast(fleet))["shop"]["answer"] == "person"
+        fleet.faults(SOUTH).read_only, words = True, "lacks the permission to change"
+        await fleet.clock.sleep(15)
+        (problem,) = await fleet.controller.ports.databases[ORDERS].check()
+        assert [scope.kind for scope in problem.defeats] == [ObstacleKind.ROLE_CHANGE_REFUSED]
+        answer = (await forecast(fleet))["shop"]
+        assert (answer["answer"], words in answer["why"]) == ("no", True)
+        assert words in fleet.conditions()["obstacle"].sentence
+        for kind, domain, more in (("drain", "north", {}), ("switch", "orders", {"cluster": SOUTH})):
+            with pytest.raises(Refused, match=words):
+                await fleet.ask("start", kind, domain, **more)
+            assert not await left_out(fleet, kind, domain, overrides=["in-vain"], **more)
+
+        fleet.kill(NORTH)
+        await fleet.until(lambda: "no-writer" in fleet.pages(), seconds=120, step=5)
+        assert not await left_out(fleet, "switch", "orders", cluster=SOUTH, accept_loss=True)
+
+    play(story, database_policy())
 
 
 def test_the_controller_learns_of_it_and_of_its_repair_without_a_command(

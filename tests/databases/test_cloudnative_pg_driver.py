@@ -318,6 +318,8 @@ async def test_a_webhooks_refusal_shows_no_password(world: World, quoted: str) -
     (problem,) = await world.problems()
     assert "would refuse a change" in problem
     assert "hunter2" not in f"{caught.value} {problem}"
+    world.north.refusals = [failure(422, "Invalid", 'admission webhook "v" denied the request')]
+    assert [scope.subject for found in await world.driver.check() for scope in found.defeats] == [NORTH]
 
 
 @pytest.mark.parametrize(

@@ -239,6 +239,8 @@ async def test_a_refused_change_quotes_no_answer(
     assert SECRET not in str(raised.value)
     if kind is LocalFault:
         assert await problems_of(driver) == [(str(raised.value), False)]
+    defeated = {scope.subject for problem in await driver.check() for scope in problem.defeats}
+    assert defeated == ({NORTH} if kind is LocalFault else set())
 
 
 async def test_a_missing_right_is_our_fault_and_is_named(north: StandIn, opened: Opener) -> None:

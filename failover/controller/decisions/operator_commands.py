@@ -397,7 +397,10 @@ class Commands:
         is_calm_return = (
             wanted.run_kind is RunKind.FAILBACK and wanted.by_person and not context.services.failing()
         )
-        if is_calm_return or wanted.run_kind in (RunKind.DRAIN, RunKind.REBALANCE):
+        is_switchover = wanted.run_kind is RunKind.SWITCH and not (
+            wanted.accepts_loss or context.services.failing()
+        )
+        if is_calm_return or is_switchover or wanted.run_kind in (RunKind.DRAIN, RunKind.REBALANCE):
             await context.obstacle_checks.refresh_briefly(context.policy)
 
     async def _read_objects(

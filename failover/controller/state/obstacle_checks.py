@@ -10,8 +10,9 @@ from functools import partial
 
 from failover.controller.ports import Ports
 from failover.controller.state.observed import NEVER, ObservedFleet, entries_at, zone_names
+from failover.model.databases import Driver
 from failover.model.errors import TargetError
-from failover.model.ids import ClusterName, ZoneName
+from failover.model.ids import ClusterName, DatabaseName, ZoneName
 from failover.model.inventory import PermissionProblem
 from failover.model.policy import FenceMode, Policy
 from failover.model.values import value_type
@@ -106,11 +107,18 @@ class ObstacleChecks:
         self.problems = {place: defeating for place, defeating in known.items() if defeating}
 
     def _readable(self, policy: Policy) -> Iterator[str]:
-        """Zones come first, because there may be hundreds of clusters."""
+        """Clusters come last, because there may be hundreds of clusters."""
         observed, ports = self._observed, self._ports
         for zone in policy.zones:
             if zone.name in observed.zones and zone.name in ports.zones:
                 yield f"zone/{zone.name}"
+        for database in policy.databases:
+            # The others have no dry run.
+            if (
+                database.driver in (Driver.CLOUDNATIVE_PG, Driver.PATRONI)
+                and database.name in ports.databases
+            ):
+                yield f"database/{database.name}"
         used = {cluster for application in policy.applications for cluster in application.clusters}
         yield from (
             f"cluster/{name}" for name in sorted(used) if observed.reads(name) and name in ports.clusters
@@ -122,6 +130,9 @@ class ObstacleChecks:
         if kind == "zone":
             zone = self._ports.zones.get(ZoneName(name))
             return await zone.check(zone_names(policy.publishers, zone.name)[0]) if zone else ()
+        if kind == "database":
+            driver = self._ports.databases.get(DatabaseName(name))
+            return await driver.check() if driver else ()
         if (cluster := self._ports.clusters.get(ClusterName(name))) is None:
             return ()
         fence = policy.fleet.cluster(cluster.name).fence is FenceMode.POLICY

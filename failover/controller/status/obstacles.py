@@ -7,6 +7,7 @@ from failover.model.dns_names import absolute_name
 from failover.model.ids import ClusterName
 from failover.model.obstacles import Likelihood, ObstacleKind
 from failover.model.policy import Application
+from failover.planner.databases.situation import refused_role_changes
 from failover.planner.obstacles import NameObstacle, ObstacleFacts, ReplicaObstacle
 from failover.status.document import ApplicationRow, ObstacleRow, Status
 
@@ -31,6 +32,18 @@ def obstacle_rows(context: Context, status: Status) -> list[ObstacleRow]:
             names = rows.setdefault(key, row)["applications"]
             if names[-1] != application.name:
                 names.append(application.name)
+    for database in context.policy.databases:
+        kind, place = ObstacleKind.ROLE_CHANGE_REFUSED.value, f"database/{database.name}"
+        users: list[str] = [application.name for application in context.policy.applications_of(database.name)]
+        for member, sentence in refused_role_changes(facts.checked, database.name).items():
+            # After a loss, the page `no-writer` lasts until there is a writer.
+            rows[kind, place, member] = {
+                "kind": kind,
+                "place": place,
+                "sentence": sentence,
+                "applications": users or [place],
+                "lost": [],
+            }
     return [rows[key] for key in sorted(rows)]
 
 

@@ -5,19 +5,21 @@ example, Argo CD would put that field back after a promotion, unless it is told 
 """
 
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from failover.databases.cloudnative_pg.settings import CnpgSettings
 from failover.kube.cluster import KubeCluster
-from failover.kube.connection.responses import FenceUnreadable
+from failover.kube.connection.responses import FenceUnreadable, MissingPermission
 from failover.kube.database_roles import path_of
 from failover.kube.permissions.database_permissions import PODS_NAMED, member_permissions
 from failover.kube.permissions.permission_checks import MANAGER_WITHOUT_EPOCH, NO_DRY_RUN
 from failover.kube.workloads.delivery import tool_of
 from failover.model.databases import DatabaseMember, Driver
 from failover.model.delivery import Tool
-from failover.model.errors import TargetError
+from failover.model.errors import Rejected, TargetError
 from failover.model.inventory import PermissionProblem
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 
 ROLE_IGNORED = "failover/role-ignored"
 """Annotation by which a team says, with "true", that its delivery tool leaves `spec.replica` alone."""
@@ -65,9 +67,12 @@ async def problems_of(
             f"`failover rbac` grants access to the database pods only up to {member.name}-{PODS_NAMED}: "
             "grant access to the pods with higher numbers with a Role of your own"
         )
+    refused = await _dry_runs(cluster, member)
+    if missing and refused:  # the missing permissions name the cause
+        missing[0], refused = replace(missing[0], defeats=refused.defeats), None
     for problem in (*missing, *(PermissionProblem(target=name, sentence=one) for one in sentences)):
         yield problem
-    if not missing and (refused := await _dry_runs(cluster, member)):
+    if refused:
         yield refused
     for sentence in _warnings(await api.get(path_of(member))):
         yield PermissionProblem(target=name, sentence=sentence, warning=True)
@@ -83,7 +88,10 @@ async def _dry_runs(cluster: KubeCluster, member: DatabaseMember) -> PermissionP
             f"would refuse a change of the CloudNativePG Cluster {member.name}, according "
             f"to a dry run: {str(error).removeprefix(f'{name}: ')}"
         )
-        return PermissionProblem(target=name, sentence=sentence, warning=NO_DRY_RUN in sentence)
+        untried = NO_DRY_RUN in sentence
+        is_certain = isinstance(error, MissingPermission | Rejected) and not untried
+        defeats = (ObstacleScope(kind=ObstacleKind.ROLE_CHANGE_REFUSED, subject=name),) if is_certain else ()
+        return PermissionProblem(target=name, sentence=sentence, warning=untried, defeats=defeats)
     if not cluster.fenced:
         return None
     try:

@@ -25,6 +25,7 @@ from failover.model.databases import Database, DatabaseMember
 from failover.model.errors import Conflict, LocalFault, Rejected, TargetError, Unavailable
 from failover.model.ids import ClusterName
 from failover.model.inventory import PermissionProblem
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 from failover.model.permit import Permit
 from failover.model.ports import Clock
 from failover.model.replication import MEMBER_POLL_TIMEOUT_S, MemberReport, MemberRole
@@ -205,13 +206,19 @@ class PatroniDriver:
     ) -> AsyncIterator[PermissionProblem]:
         until = asyncio.get_running_loop().time() + 3 * POLL_TIMEOUT_S
         proofs = [(one.name, one.prove_access()) for one in read.instances if one.name in read.statuses]
+        answering, failed_reads = len(proofs), len(read.errors)
         if (pods := read.pods) is not None:
             proofs.append(("the API server", pods.cluster.direct.try_patch(path_of(member), {})))
         await asyncio.gather(*(read.attempt(name, proof, until) for name, proof in proofs))
+        denials = [error for error in read.errors[failed_reads:] if isinstance(error, LocalFault)]
+        # While one instance accepts changes, it may be the one that counts.
+        is_locked = len(denials) >= answering > 0
+        scope = ObstacleScope(kind=ObstacleKind.ROLE_CHANGE_REFUSED, subject=member.cluster)
         for error in read.errors:
+            defeats = (scope,) if is_locked and error in denials else ()
             spare = isinstance(error, Unavailable) and read.config is not None
             sentence = str(error).removeprefix(f"{member.cluster}: ")
-            yield PermissionProblem(target=member.cluster, sentence=sentence, warning=spare)
+            yield PermissionProblem(target=member.cluster, sentence=sentence, warning=spare, defeats=defeats)
         standby = answers.standby_settings(read.config or {})
         if standby.get("host") and answers.source_of(self._database, member.cluster, standby) is None:
             sentence = (

@@ -16,6 +16,7 @@ from failover.model.databases import Database, Driver
 from failover.model.errors import Conflict, FencedOff, LocalFault, OutcomeUnknown, Rejected, Unavailable
 from failover.model.ids import ClusterName
 from failover.model.inventory import PermissionProblem
+from failover.model.obstacles import ObstacleKind, ObstacleScope
 from failover.model.permit import Permit
 from failover.model.ports import Clock
 from failover.model.replication import Handover, MemberReport, MemberRole
@@ -38,6 +39,9 @@ class Write:
     mono: float
 
 
+READ_ONLY = "failover lacks the permission to change the database member"
+
+
 @dataclass(slots=True)
 class MemberFaults:
     """The faults of one database member.
@@ -47,6 +51,7 @@ class MemberFaults:
     * `cut`: replication is cut in both directions.
     * `crashed`: the instances are down, but the API answers.
     * `hangs`: no role change completes.
+    * `read_only`: failover may read the member, but not change it.
     * `ignores`: changes are accepted but not made.
     * `lose_answers`: this many changes are made but not answered.
     * `forgets_handover`: the member reports its handover only once.
@@ -59,6 +64,7 @@ class MemberFaults:
     crashed: bool = False
     hangs: bool = False
     ignores: bool = False
+    read_only: bool = False
     paused: bool = False
     forbidden: bool = False
     forgets_handover: bool = False
@@ -317,6 +323,8 @@ class InMemoryDatabaseDriver:
 
     async def fence(self, permit: Permit, change: DatabaseChange) -> None:
         await self._reach(change.cluster)
+        if self._world.members[change.cluster].faults.read_only:
+            raise LocalFault(f"{change.cluster}: {READ_ONLY}", target=change.cluster)
         if not permit.is_valid_at(self._world.clock.now().mono):
             raise Conflict(
                 "the controller's time limit for sending this change expired before the request was sent",
@@ -332,12 +340,17 @@ class InMemoryDatabaseDriver:
 
     async def check(self) -> tuple[PermissionProblem, ...]:
         forbidden = (name for name, one in self._world.members.items() if one.faults.forbidden)
-        return tuple(
+        problems = [
             PermissionProblem(
                 target=name, sentence="failover lacks the permission to read the database member"
             )
             for name in forbidden
-        )
+        ]
+        for name, member in self._world.members.items():
+            if member.faults.read_only:
+                scope = ObstacleScope(kind=ObstacleKind.ROLE_CHANGE_REFUSED, subject=name)
+                problems.append(PermissionProblem(target=name, sentence=READ_ONLY, defeats=(scope,)))
+        return tuple(problems)
 
     async def close(self) -> None:
         """Do nothing: the fake holds no connection."""

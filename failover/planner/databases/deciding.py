@@ -18,7 +18,13 @@ from failover.model.replication import MemberRole
 from failover.model.snapshot import Snapshot
 from failover.model.values import replace
 from failover.planner.databases.promoting import decide_after_loss, decide_manual_promotion
-from failover.planner.databases.situation import NO_WRITER, DatabaseSituation, WriterDecision, keep_writer
+from failover.planner.databases.situation import (
+    NO_WRITER,
+    DatabaseSituation,
+    WriterDecision,
+    keep_writer,
+    refused_role_changes,
+)
 from failover.planner.databases.switching import decide_switchover, is_aurora_in_a_lost_region
 
 LEAVING_RUNS = (RunKind.DRAIN, RunKind.EVACUATION, RunKind.STEERING, RunKind.PREPARATION)
@@ -35,6 +41,7 @@ def situations_of(
             judgement=snapshot.judgement,
             now=snapshot.now,
             assumed_down=assumed_down,
+            refused_changes=refused_role_changes(snapshot.checked_problems, one.name),
         )
         for one in policy.databases
         if one.name in snapshot.databases

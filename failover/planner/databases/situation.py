@@ -3,13 +3,16 @@
 In the code, a "copy" is a standby database, and a "deposed" member is an old primary that was replaced without being demoted.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import field
 from datetime import datetime
 
 from failover.model.database_steps import PromotionMethod
 from failover.model.databases import MAX_LAG_MIN_S, Database, Driver, part_name
 from failover.model.hosts import HOST_MISSING
 from failover.model.ids import ClusterName
+from failover.model.inventory import PermissionProblem
+from failover.model.obstacles import IN_VAIN
 from failover.model.policy import Application, Mode, Policy
 from failover.model.reasons import Refusal
 from failover.model.replication import ARCHIVING_S, DatabaseState, MemberRole, MemberState
@@ -19,7 +22,20 @@ from failover.model.verdict import Judgement
 
 NO_WRITER = "no-writer"
 """The code of refusals that the `no-writer` condition reports."""
-OVERRIDABLE = ("copy-behind", "writer-answers", HOST_MISSING)
+OVERRIDABLE = ("copy-behind", "writer-answers", HOST_MISSING, IN_VAIN)
+
+
+def refused_role_changes(
+    checked: Mapping[str, Sequence[PermissionProblem]], database: str
+) -> dict[ClusterName, str]:
+    """A sentence for each member of the database whose role failover may not change."""
+    return {
+        ClusterName(
+            scope.subject
+        ): f"failover cannot change the role of database {database} at {scope.subject}: {problem.sentence}"
+        for problem in checked.get(f"database/{database}", ())
+        for scope in problem.defeats
+    }
 
 
 @value_type
@@ -32,6 +48,8 @@ class DatabaseSituation:
     judgement: Judgement
     now: Now
     assumed_down: tuple[ClusterName, ...] = ()
+    refused_changes: Mapping[ClusterName, str] = field(default_factory=dict)
+    """The members whose role failover may not change, each with a sentence."""
 
     @property
     def name(self) -> str:

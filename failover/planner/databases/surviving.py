@@ -39,7 +39,9 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
             continue
         decision, copy = decide_after_loss(found, lost), found.best_standby(lost)
         copy = None if copy is not None and found.member(copy).look.obstacle else copy
-        automatic = decision.way is PromotionMethod.UNFENCED and found.mode is Mode.AUTO
+        refused = found.refused_changes.get(copy, "") if copy is not None else ""
+        copy = None if refused else copy
+        automatic = not refused and decision.way is PromotionMethod.UNFENCED and found.mode is Mode.AUTO
         after = f"{found.database.after_s:g} s"
         if found.database.driver is Driver.AURORA_GLOBAL and found.database.after_s < ESTIMATE_AGE_MAX_S:
             after = f"{found.database.after_s:g} to {ESTIMATE_AGE_MAX_S:g} s, once CloudWatch shows that replication has stopped"
@@ -50,7 +52,7 @@ def lost_writers(fleet: FleetView, lost: Collection[ClusterName]) -> Iterator[Lo
         )
         safe_until = found.safe_until(copy) if copy is not None else None
         if copy is None:
-            then = "no standby database could take over"
+            then = refused or "no standby database could take over"
         elif safe_until is None:
             then = f"{who}, and it is unknown which writes may be lost"
         else:

@@ -11,6 +11,7 @@ from failover.model.database_steps import PromotionMethod
 from failover.model.databases import Driver
 from failover.model.hosts import HOST_MISSING, HOST_REMEDY
 from failover.model.ids import ClusterName
+from failover.model.obstacles import IN_VAIN
 from failover.model.reasons import Refusal
 from failover.model.replication import MemberRole
 from failover.planner.databases.situation import NO_WRITER, DatabaseSituation, WriterDecision, keep_writer
@@ -60,7 +61,8 @@ def _decide_for_target(
             "member-not-ready", f"commits to database {found.name} would hang at {target}: {obstacle}"
         )
     behind = None if refusal or awaits_first_segment(found, target) else too_far_behind(found, target)
-    by_name = [one for one in (behind, _refuse_missing_host(found, target, outage=outage)) if one]
+    in_vain = None if outage else _refuse_in_vain(found, (state.writer, target))
+    by_name = [one for one in (behind, _refuse_missing_host(found, target, outage=outage), in_vain) if one]
     if refusal := refusal or next((one for one in by_name if one.code not in overrides), None):
         return keep_writer(found, refusal)
     return WriterDecision(
@@ -83,6 +85,12 @@ def _refuse_reverted(
                 "member-not-ready", f"database {found.name} could lose writes at {cluster}: {why}"
             )
     return None
+
+
+def _refuse_in_vain(found: DatabaseSituation, members: Collection[ClusterName]) -> Refusal | None:
+    """A promotion that is denied after the demotion would leave no writer."""
+    sentence = next(filter(None, map(found.refused_changes.get, members)), "")
+    return found.refuse(IN_VAIN, f"the switchover would be in vain: {sentence}") if sentence else None
 
 
 def _refuse_missing_host(found: DatabaseSituation, target: ClusterName, *, outage: bool) -> Refusal | None:
