@@ -11,6 +11,7 @@ from failover.lab.fakes.store import InMemoryStore, StoreDisk
 from failover.lab.virtual import VirtualClock, run_virtual
 from failover.model.codec import canonical_json
 from failover.model.errors import Refused
+from failover.model.policy import FenceMode
 from failover.model.values import replace
 from failover.policy.confinement import load_bundle
 from failover.policy.generation import generation_of
@@ -31,13 +32,17 @@ def test_it_opens_unchanged_and_its_limited_token_cannot_push() -> None:
         assert await TeamStore(store).pushes() == ()
 
         result = load_bundle(bundle)
-        # Its names state no `type` or `ttl`, which has meant something else since 0.5.0. Nothing else may differ.
+        # It omits `type`, `ttl` and `fence`, whose defaults have changed since 0.5.0. Nothing else may differ.
+        clusters = tuple(
+            replace(entry, fence=FenceMode.BEST_EFFORT) for entry in result.policy.fleet.clusters
+        )
+        fleet = replace(result.policy.fleet, clusters=clusters)
         as_then = tuple(
             replace(one, dns=tuple(replace(name, both_families=False, keeps_ttl=False) for name in one.dns))
             for one in result.policy.applications
         )
         assert (
-            generation_of(replace(result.policy, generation="", applications=as_then))
+            generation_of(replace(result.policy, generation="", fleet=fleet, applications=as_then))
             == revisions[0].generation
         )
         assert [user.applications for user in result.policy.users] == [("beta",)]
