@@ -30,7 +30,7 @@ def ignore_patterns(folder: Path, patterns: Iterable[str]) -> None:
     try:
         before = _read(file)
         if missing := [pattern for pattern in patterns if pattern not in before.splitlines()]:
-            lines = missing if HEADER in before else [HEADER, *missing]
+            lines = missing if before else [HEADER, *missing]
             if before and not before.endswith("\n"):
                 lines = ["", *lines]
             with file.open("a", encoding="utf-8", newline="\r\n" if "\r\n" in before else "\n") as out:

@@ -76,7 +76,7 @@ def test_git_picks_up_no_secret_that_a_command_wrote_or_delivered(place: Place, 
     git(tmp_path, "add", ".")
     added = [name for name in git(tmp_path, "ls-files") if not name.endswith(".gitignore")]
     assert added == ["policies/fleet.yaml", "policies/user-ci.yaml", "policies/west.conf"]
-    assert (tmp_path / ".gitignore").read_bytes().startswith(b"mine\r\n# no line end\r\n# Keys")
+    assert (tmp_path / ".gitignore").read_bytes().startswith(b"mine\r\n# no line end\r\n/odd")
     assert (place.policies / ".gitignore").read_text().count("east.conf") == 1
 
 
