@@ -34,7 +34,7 @@ ENGINE = "failover.planner.placement.engine.solve_cache"
 """The planner imports it, and with it numpy, only when it first places replicas. That takes half a second."""
 PRELOADED = ["failover.controller.worker_process", "failover.forecast", ENGINE]
 
-Report = Callable[[str], None]
+LogLine = Callable[[str], None]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -61,7 +61,7 @@ def is_large(policy: Policy, snapshot: Snapshot | None = None) -> bool:
 class WorkerCompute:
     """The `Compute` port of a running controller. `report` gets a sentence whenever a worker is lost."""
 
-    def __init__(self, report: Report, limits: WorkerLimits | None = None) -> None:
+    def __init__(self, report: LogLine, limits: WorkerLimits | None = None) -> None:
         limits, self._report = limits or WorkerLimits(), report
         self._planner = Worker("plans", report, limits, niceness=0)
         self._forecaster = Worker("forecasts", report, limits, niceness=FORECAST_NICENESS)
@@ -105,7 +105,7 @@ class WorkerCompute:
 class Worker:
     """One process, which computes one call at a time. It is replaced when it ends or freezes."""
 
-    def __init__(self, purpose: str, report: Report, limits: WorkerLimits, *, niceness: int) -> None:
+    def __init__(self, purpose: str, report: LogLine, limits: WorkerLimits, *, niceness: int) -> None:
         self._name, self._report = f"the worker process for {purpose}", report
         self._limits, self._niceness = limits, niceness
         self._turn, self._is_closed = asyncio.Lock(), False

@@ -34,6 +34,8 @@ SUPERVISORS = {
     "failover/cli/main.py",
     "failover/controller/leading/election.py",  # gives the lease up, and raises again
     "failover/supervision.py",
+    "failover/controller/app.py",  # tells the watchdog, and raises again
+    "failover/controller/watchdog.py",  # counts the failure, and raises again
     "failover/controller/worker_process.py",  # sends the error to the controller
     "failover/probes/cadence.py",
     "failover/controller/policies/policy_watcher.py",
