@@ -22,6 +22,8 @@ class ObstacleKind(StrEnum):
     """A delivery tool sets the replica count back, and the cluster holds no counts."""
     SCALING_REFUSED = "scaling-refused"
     """The cluster denies the change: a permission or the fence is missing, or an admission policy objects."""
+    NO_ZONE = "no-zone"
+    """No DNSZone of the policy contains the DNS name."""
     OTHER_OWNER = "other-owner"
     """Another tool, such as external-dns, writes the DNS name, and restores it."""
     UPDATES_REFUSED = "updates-refused"

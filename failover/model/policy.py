@@ -434,6 +434,8 @@ class Application:
     rto_s: float | None = later(None)
     connection_drain_s: float = later(0.0)
     """How long a planned move waits, after the old TTL, before it stops the last replicas in a cluster."""
+    dns_without_zone: tuple[DNSName, ...] = later(())
+    """The names of a draft that no DNSZone contains. They are not in `dns`, and their `zone` is empty."""
     ignores_connections: bool = later(False)
     """`connectionDrain: 0s`. With neither this nor `connection_drain_s`, a move waits until it sees a connection close."""
     resumes_cron_jobs_when_silent: bool = later(False)

@@ -85,6 +85,10 @@ class ObstacleFacts:
                     yield ReplicaObstacle(kind=scope.kind, cluster=cluster, workload=ref, sentence=sentence)
 
     def name_obstacles(self, application: Application) -> Iterator[NameObstacle]:
+        for name in application.dns_without_zone:
+            sentence = f"no DNSZone contains {name.name.rstrip('.')}, so failover cannot move its clients: add the zone"
+            keeps = self._running_in(application, name)
+            yield NameObstacle(kind=ObstacleKind.NO_ZONE, name=name, keeps=keeps, sentence=sentence)
         for name in application.dns:
             held = self.record_sets.get((name.zone, absolute_name(name.name), name.record_type.value))
             if sentence := describe_foreign_record(self.fleet, name, held):

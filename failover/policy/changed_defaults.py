@@ -292,6 +292,11 @@ def _names_without_ttl(facts: UpgradeFacts) -> Iterator[str]:
     return (name.name.rstrip(".") for name in facts.application.dns if name.keeps_ttl)
 
 
+def _names_without_connection_drain(facts: UpgradeFacts) -> Iterator[str]:
+    if "connectionDrain" not in facts.written and not _promotions(facts.application):
+        yield from (name.name.rstrip(".") for name in facts.application.dns)
+
+
 # -- probes ------------------------------------------------------------------------------------------------------------
 
 
@@ -397,6 +402,12 @@ CHANGED_DEFAULTS = (
         change="Argo CD's hooks now count, also in a failover: PreDelete, PostDelete, SyncFail and Skip are not created, and "
         "PreSync and PostSync run before and after the other objects",
         keep="To deploy it as an ordinary object, remove the annotation `argocd.argoproj.io/hook`",
+    ),
+    ChangedDefault(
+        name="moves-spare-connections",
+        concerned=_names_without_connection_drain,
+        change="a drain or failback leaves a cluster's last replicas running, and ends partial, unless the ingress closes a test connection",
+        keep="To stop them right after the TTL, write `connectionDrain: 0s`",
     ),
     ChangedDefault(
         name="http-probes-port-80",

@@ -392,7 +392,10 @@ def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[Workloa
         mode=Mode(spec.mode),
         workloads=tuple(workloads),
         selectors=tuple(one for document in spec.workloads for one in selectors_of(index, document)),
-        dns=tuple(name for one in spec.dns for name in _dns(one, placed)),
+        dns=tuple(name for one in spec.dns for name in _dns(one, placed, zones_of(one))),
+        dns_without_zone=tuple(
+            name for one in spec.dns if not zones_of(one) for name in _dns(one, placed, [""])
+        ),
         floor=spec.floor,
         on_shortage=OnShortage(spec.on_shortage),
         traffic=TrafficOrder(spec.traffic),
@@ -444,7 +447,7 @@ def own_endpoints(one: DNSDocument) -> dict[ClusterName, NameEndpoint]:
     }
 
 
-def _dns(one: DNSDocument, placed: tuple[ClusterName, ...]) -> list[DNSName]:
+def _dns(one: DNSDocument, placed: tuple[ClusterName, ...], zones: list[str]) -> list[DNSName]:
     """Returns one `DNSName` for each zone of a `dns` entry, because each provider's record is changed, fenced and read back
     separately.
     """
@@ -465,7 +468,7 @@ def _dns(one: DNSDocument, placed: tuple[ClusterName, ...]) -> list[DNSName]:
             both_families=not one.steer and "type" not in one.model_fields_set,
             keeps_ttl=not one.steer and "ttl" not in one.model_fields_set,
         )
-        for zone in zones_of(one)
+        for zone in zones
     ]
 
 

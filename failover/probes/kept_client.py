@@ -133,8 +133,6 @@ class KeptClient:
         """
         if self._definition.probe is ProbeKind.TCP:
             return [], "the application's probe is `tcp`, which sends no HTTP request"
-        if self._definition.is_grpc:
-            return [], "the application's probe uses gRPC, and drills keep only HTTP/1.1 connections open"
         aim = await self._dialer.aim(self._names, self._definition)
         if not isinstance(aim, AddressedRequest):
             return [], aim.detail

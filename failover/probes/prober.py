@@ -29,6 +29,7 @@ from failover.probes.classify import (
 )
 from failover.probes.credentials import FindSecret, LoadedProbeSecrets, read_credentials
 from failover.probes.inferred import send_check
+from failover.probes.kept_client import ClientConnection
 from failover.probes.names import LOOKUP_WAIT_S, NameCache
 from failover.probes.resolver import resolve
 
@@ -96,14 +97,19 @@ class ProberSet:
     async def resolve(self, host: str, definition: ProbeDefinition) -> Resolution:
         return await resolve(host, by_name_of(definition).resolvers, definition.timeout_s)
 
-    def connection(self, request: ProbeDefinition) -> http.KeptConnection:
-        """A connection for a drill. Its caller closes it."""
-        return http.KeptConnection(
-            request,
-            self._local_addr,
-            lambda: why_probe_forbidden(request.address, self._allow_cidrs),
-            self._find_secret,
-        )
+    def connection(self, request: ProbeDefinition) -> ClientConnection:
+        """A connection for a drill or a drain. Its caller closes it."""
+
+        def refusal() -> str:
+            return why_probe_forbidden(request.address, self._allow_cidrs)
+
+        if request.is_grpc:
+            from failover.probes.kept_grpc import (
+                KeptGrpcConnection,
+            )  # most vantages never need to load protobuf
+
+            return KeptGrpcConnection(request, self._local_addr, refusal, self._find_secret)
+        return http.KeptConnection(request, self._local_addr, refusal, self._find_secret)
 
     async def _probe_host_name(self, definition: ProbeDefinition) -> ProbeResult:
         """Resolves a host name and probes its addresses. A failing resolver says nothing about the cluster (I5)."""

@@ -11,6 +11,7 @@ COMMANDS = ("failover validate --live",)
 EFFECTS: dict[str, str] = {
     ObstacleKind.SCALING_REFUSED: "the replicas of {applications} in {lost} cannot be replaced",
     ObstacleKind.OTHER_OWNER: "another tool will send clients of {applications} back to {lost}",
+    ObstacleKind.NO_ZONE: "failover cannot move clients of {applications} away from {lost}",
     ObstacleKind.DELEGATED: "failover cannot move clients of {applications} away from {lost}",
     ObstacleKind.FOREIGN_RECORD: "failover cannot move clients of {applications} away from {lost}",
     ObstacleKind.UNMOVED_RECORD: "some clients of {applications} still go to {lost}",

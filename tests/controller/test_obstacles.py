@@ -89,9 +89,9 @@ CASES: dict[ObstacleKind, tuple[Callable[[DatabaseFleet], None], str]] = {
 }
 """How to cause each obstacle, and the words with which every reader names it."""
 every_obstacle = pytest.mark.parametrize(
-    "kind", [kind for kind in ObstacleKind if kind is not ObstacleKind.ROLE_CHANGE_REFUSED]
+    "kind", sorted(set(ObstacleKind) - {ObstacleKind.ROLE_CHANGE_REFUSED, ObstacleKind.NO_ZONE})
 )
-"""That one needs a database, and has its own test."""
+"""Those two need another policy, and have their own tests."""
 
 
 async def validated(fleet: DatabaseFleet) -> dict[ObstacleKind, str]:
@@ -182,6 +182,23 @@ def test_after_a_loss_it_refuses_nothing_and_pages(kind: ObstacleKind) -> None:
             assert page not in fleet.pages()
 
     play(story, two_applications())
+
+
+def test_every_reader_knows_of_a_name_without_a_zone() -> None:
+    async def story(fleet: DatabaseFleet) -> None:
+        words = "no DNSZone contains shop.example.test"
+        await fleet.clock.sleep(15)
+        answers = await forecast(fleet)
+        assert (answers["shop"]["answer"], words in answers["shop"]["why"]) == ("no", True)
+        assert words in fleet.conditions()["obstacle"].sentence
+        assert (await left_out(fleet, "drain")).keys() == {"shop"}
+        fleet.kill(NORTH)
+        await fleet.until(lambda: "in-vain" in fleet.pages() and fleet.wanted()[1] > 2, seconds=120, step=5)
+
+    policy = two_applications()
+    shop, blog = policy.applications
+    draft = replace(shop, dns=(), dns_without_zone=(replace(shop.dns[0], zone=""),))
+    play(story, replace(policy, applications=(draft, blog)))
 
 
 def test_every_reader_knows_of_a_standby_database_that_may_not_be_promoted() -> None:

@@ -156,7 +156,10 @@ def test_dns_names(tmp_path: Path, fields: dict[str, Any], has_ipv6: bool, expec
     names = [{"name": "shop.example.test", "publish": "first"} | fields]
     if has_ipv6:
         names[0]["endpoints"] = {"east": {"ipv4": ["192.0.2.9"], "ipv6": ["2001:db8::9"]}}
-    assert named(pushed(tmp_path, shop(dns=names), document("DNSZone", "main", zone))).keys() == expected
+    zone_document = document("DNSZone", "main", zone)
+    assert named(pushed(tmp_path, shop(dns=names, connectionDrain="0s"), zone_document)).keys() == expected
+    unstated = named(pushed(tmp_path, shop(dns=names), zone_document))
+    assert unstated.keys() == {*expected, "moves-spare-connections"}
 
 
 def with_manifest(folder: Path, item: dict[str, Any], **fields: Any) -> Bundle:

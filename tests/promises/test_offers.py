@@ -13,6 +13,7 @@ SAID_IN_SOURCES = ("environment",)
 """Found by how the code looks when they are recorded; a name that stands anywhere in it is not gone."""
 
 CHANGED_DEFAULTS = {
+    "Application.spec.connectionDrain": (0.0, None),
     "Application.spec.probe.port": (443, None),
     "Cluster.spec.probe.port": (443, None),
     "Fleet.spec.providers[].regions[].datacenters[].clusters[].probe.port": (443, None),

@@ -96,7 +96,7 @@ def with_names(policy: Policy, names: Mapping[str, Sequence[ProposedName]]) -> P
             for proposed in names[application.name]
             if not proposed.obstacle
         )
-        return replace(application, dns=tuple(usable))
+        return replace(application, dns=tuple(usable), dns_without_zone=())
 
     zone = Zone(name=ZONE, apex=".", authoritative=(), adopt=True)
     return replace(policy, zones=(zone,), applications=tuple(map(published, policy.applications)))

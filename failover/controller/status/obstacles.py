@@ -74,7 +74,8 @@ def _rows_of(
     for in_zone in facts.name_obstacles(application):
         kept = in_zone.keeps.union(_removed_from_record(context, in_zone))
         lost = _lost_clusters(context, shown) & kept
-        yield row(in_zone.kind, f"zone/{in_zone.name.zone}", in_zone.sentence, lost)
+        place = f"zone/{in_zone.name.zone}" if in_zone.name.zone else in_zone.name.name.rstrip(".")
+        yield row(in_zone.kind, place, in_zone.sentence, lost)
 
 
 def _lost_clusters(context: Context, shown: ApplicationRow) -> set[ClusterName]:

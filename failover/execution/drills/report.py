@@ -440,8 +440,8 @@ def _describe_limitations(record: DrillRecord, objectives: Sequence[ObjectiveRes
         )
     if kept is not None and kept.failed is not None:
         yield (
-            "The measured keep-alive connections used HTTP/1.1, and were opened as the drill "
-            "began. Later connections, HTTP/2 and WebSockets may last longer."
+            "The measured keep-alive connections sent the application's check, and were opened as the drill "
+            "began. Later connections, streams and WebSockets may last longer."
         )
         yield (
             "Connections that clients opened to the other clusters during the drill were not measured. Such a connection "
