@@ -18,7 +18,7 @@ EXCESS_MAX = 1.5
 LASTING_S, JITTER_S = 60.0, 3.0
 """The reading that completes the minute may arrive a little early."""
 UNSETTLED_S = 900.0
-"""Without data, a failure that has paged is not called over for this long."""
+"""A failure that has paged is over once Prometheus has shown no request for this long, as after the cluster's drain."""
 FADING_WITHIN_S, FADING_BELOW = 35.0, 0.8
 """A share this far below its recent peak may be the trace of errors that have ended, so no page begins."""
 OUTLIER_FACTOR = 2.0
@@ -95,12 +95,12 @@ def after_reading(
 
 
 def after_time(state: TrafficState, mono: float, valid_s: float) -> TrafficState:
-    """Forgets a reading that is older than `valid_s`. A lasting failure then becomes unknown, and resumes if new data shows it."""
+    """Forgets a reading that is older than `valid_s`. A lasting failure then becomes unknown, and stays so while Prometheus fails."""
     age_s = mono - state.read_mono
     if age_s <= valid_s or (state.rates is None and not state.lasting):
         return state
     gap = state.gap or NoData(reason="Prometheus answers too slowly")
-    if not state.lasting or gap.sparse or age_s > UNSETTLED_S:
+    if not state.lasting or gap.sparse or (gap.idle and age_s > UNSETTLED_S):
         return TrafficState(gap=gap)
     return state if state.rates is None else replace(state, rates=None, gap=gap)
 

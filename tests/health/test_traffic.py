@@ -77,8 +77,10 @@ def test_any_numbers_give_a_share_or_are_unknown(
     assert found.state == "unverified" if found.share is None else 0 <= found.share <= 1
 
 
-def test_a_lasting_failure_without_data_is_unsettled_for_a_limited_time() -> None:
+def test_a_lasting_failure_without_data_is_unsettled_until_prometheus_answers() -> None:
     state = after_reading(after_reading(TrafficState(), rates(0.3), QUERIES, 0), rates(0.3), QUERIES, 59.9)
-    for mono, cause in ((100, "traffic"), (900, "traffic"), (1000, None)):
+    for mono, cause in ((100, "traffic"), (900, "traffic"), (86400, "traffic")):
         found = finding_of(state := after_time(state, mono, 35), [], QUERIES)
         assert (found.state, found.cause, found.lasting) == ("unverified", cause, False)
+    without_series = after_reading(state, NoData(reason="no sample", idle=True), QUERIES, 86410)
+    assert finding_of(after_time(without_series, 86410, 35), [], QUERIES).cause is None
