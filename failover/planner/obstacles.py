@@ -154,7 +154,7 @@ class ObstacleFacts:
         return frozenset(cluster for value in values for cluster in owners.get((name.record_type, value), ()))
 
     def _running_in(self, application: Application, name: DNSName) -> frozenset[ClusterName]:
-        """Where the clients may be, if no record of ours tells."""
+        """Where the clients may be, if no managed record tells."""
         running = set()
         for cluster in name.clusters:
             if (seen := self.inventories.get(cluster)) is not None:

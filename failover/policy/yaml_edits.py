@@ -129,6 +129,8 @@ def _documents(file: str, lines: Sequence[str]) -> list[list[int]]:
     documents: list[set[int]] = [set()]
     try:
         for token in yaml.scan("".join(plain), PARSER):
+            assert token.start_mark is not None
+            assert token.end_mark is not None
             start, end = token.start_mark.index, token.end_mark.index
             if isinstance(token, _BETWEEN_DOCUMENTS):
                 documents.append(set())

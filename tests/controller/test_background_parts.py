@@ -142,7 +142,9 @@ def restarts_after(call: str, fault: Fault, *, restarts: int) -> list[str]:
         fleet.kill_cluster("north-1")
 
         def is_failed_over() -> bool:
-            has_paged = any(key.endswith(("/north", "not-judged")) for key in fleet.receivers.pages(PAGER.name))
+            has_paged = any(
+                key.endswith(("/north", "not-judged")) for key in fleet.receivers.pages(PAGER.name)
+            )
             return has_paged and fleet.addresses("example-test", NAME) == SURVIVORS
 
         def has_gone_on() -> bool:

@@ -163,7 +163,8 @@ def edited_client_file(file: Path, change: Callable[[dict[str, Any]], object]) -
         text = decode_text(read_private_file(file, "client file"))
         if any(isinstance(document, dict) for document in yaml.safe_load_all(with_plain_spaces(text))):
             return edited(str(file), text, change_document, read=yaml.safe_load)
-    change_document(data := {})
+    data: dict[str, Any] = {}
+    change_document(data)
     return text + ("\n" if text[-1:] not in "\r\n" else "") + client_text(data)
 
 

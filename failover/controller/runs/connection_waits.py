@@ -1,7 +1,7 @@
 """Ends a wait for open connections when the cluster's ingress is seen to close one.
 
 The wait begins after the old TTL, so every client's connection is older than the one that the controller opens then. An ingress
-that closes ours for its age has closed theirs. If it does not, or if that cannot be seen, the step fails, and the replicas that
+that closes this one for its age has closed those too. If it does not, or if that cannot be seen, the step fails, and the replicas that
 wait for it keep running.
 """
 

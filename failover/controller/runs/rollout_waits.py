@@ -150,9 +150,9 @@ class RolloutWaits:
             if is_last and Proof.HOPELESS in kinds:
                 return _failed(step, why)
             over = now - course.rolled_out_at >= GIVE_UP_AFTER_S + (STRAY_S if is_last else 0.0)
-            ending = (
-                ENDS_UNSERVED if is_last and Proof.FAILS in kinds else "; `--all-at-once` waits no longer"
-            )
+            ending = "; `--all-at-once` waits no longer"
+            if is_last and Proof.FAILS in kinds:
+                ending = f"; `--all-at-once` has deployed it anyway {ENDS_UNSERVED}"
             return StepDone(step=step.id, note=why + ending) if over else None
         overdue = now - course.rolled_out_at >= GIVE_UP_AFTER_S and self._is_overdue(run, step, course)
         if Proof.HOPELESS not in kinds and not overdue:

@@ -6,7 +6,6 @@ change may or may not have been applied, the outcome is reported as unknown and 
 
 from typing import assert_never
 
-from failover.model.ipv6_steps import is_ipv6_step
 from failover.controller.state.context import Context
 from failover.controller.state.secret_bodies import body_of
 from failover.execution.runs.address_runs import zone_steps
@@ -35,7 +34,8 @@ from failover.model.errors import (
     Throttled,
     Unavailable,
 )
-from failover.model.ids import ClusterName, RunId, ZoneName
+from failover.model.ids import ClusterName, ZoneName
+from failover.model.ipv6_steps import is_ipv6_step
 from failover.model.journal import Run
 from failover.model.objects import ObjectAction, ObjectState
 from failover.model.permit import Permit
@@ -166,7 +166,9 @@ async def _send_records(context: Context, permit: Permit, change: RecordsChange,
         if not _refused_other_family(context.runs.get(intent.run), change.change):
             refusals.note_accepted(change.target, application)
     except (Rejected, NotFound, LocalFault) as error:
-        refusals.note_refused(change.target, application, str(error), context.now().wall, is_ipv6=is_ipv6_step(intent.step))
+        refusals.note_refused(
+            change.target, application, str(error), context.now().wall, is_ipv6=is_ipv6_step(intent.step)
+        )
         raise
     finally:
         context.observed.zones_changed([ZoneName(change.target)])

@@ -26,7 +26,9 @@ class ZoneRefusals:
         """Takes over the refusals in the previous leader's status."""
         self.rows = {one["name"]: one["refusal"] for one in zones if "refusal" in one}
 
-    def note_refused(self, zone: str, application: str, error: str, at: datetime, *, is_ipv6: bool = False) -> None:
+    def note_refused(
+        self, zone: str, application: str, error: str, at: datetime, *, is_ipv6: bool = False
+    ) -> None:
         """`is_ipv6`: the change held only the AAAA records beside A records."""
         before = self.rows.get(zone)
         error = without_name(without_name(error, zone), f"{zone}, application {application}")

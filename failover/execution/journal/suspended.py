@@ -6,11 +6,11 @@ can never leave an address out of DNS that the journal believes to be published.
 
 from datetime import datetime, timedelta
 
-from failover.model.ipv6_steps import is_ipv6_step
 from failover.execution.runs.displaced import DISPLACING_RUN_KINDS, moved_applications
 from failover.model.changes import EffectResult, RecordsChange
 from failover.model.dns_names import absolute_name
 from failover.model.ids import ApplicationName
+from failover.model.ipv6_steps import is_ipv6_step
 from failover.model.journal import AUTOMATION, EffectRecorded, Entry, IntentRecorded, Run, RunClosed, RunState
 from failover.model.plan import RunKind
 from failover.model.policy import Policy
@@ -40,7 +40,11 @@ def suspensions_after(known: Suspensions, run: Run, event: Entry, at: datetime) 
         found = _after_write(known, run, run.plan.by_id.get(event.intent.step), at, landed=False)
     elif isinstance(event, EffectRecorded) and event.result.landed:
         found = _after_write(known, run, run.plan.by_id.get(event.step), at, landed=True)
-    elif isinstance(event, EffectRecorded) and event.result is EffectResult.REJECTED and is_ipv6_step(event.step):
+    elif (
+        isinstance(event, EffectRecorded)
+        and event.result is EffectResult.REJECTED
+        and is_ipv6_step(event.step)
+    ):
         found = _after_refused_ipv6(known, run, run.plan.by_id.get(event.step))
     return {**known, **{one.place: one for one in found}} if found else known
 
@@ -78,7 +82,8 @@ def _after_refused_ipv6(known: Suspensions, run: Run, step: object) -> list[Susp
             name
             for name in own.names
             # A weighted address may have had only a part of its weight, which a return must still complete.
-            if not all(value in answered.get(name.key, ()) for value, _ in name.values) or _is_reduced(step, name)
+            if not all(value in answered.get(name.key, ()) for value, _ in name.values)
+            or _is_reduced(step, name)
         )
         if names:
             found.append(replace(own, names=names))

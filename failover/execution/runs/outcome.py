@@ -56,8 +56,10 @@ PENDING_CODE, UNPLACED = "owed", "unplaced"
 """Shortfall codes that belong to no guard: pending in a cluster, and replicas that fit nowhere."""
 NEEDS_DNS_FIRST = "certificate=awaited"
 """The evidence of a deploy's wait that failed for the certificate of a cluster without clients."""
-ENDS_UNSERVED = "; `--all-at-once` has deployed it anyway"
-"""Ends the note of a deploy's last wait in a cluster whose check still fails. The version counts as rolled out."""
+ENDS_UNSERVED = f"[{FAILING_CHECK}]"
+"""Ends the note of a deploy's last wait in a cluster whose check still fails. The version counts as rolled out.
+This mark is stored, so it never changes. It is no field, because 0.5.0 must be able to read the step.
+"""
 BEST_EFFORT = (RunKind.REBALANCE, RunKind.PREPARATION)
 """These runs move what they can, and guarantee no final state."""
 NOT_ASKED_OF_AUTOMATION = ("mode", "busy", "no-writer", STEP_WAITS)
