@@ -40,6 +40,8 @@ ALLOWED = {
     "controller/diagnostics/live_check.py": ("_RELEASED_HIDDEN_REASONS",),
     "status/older_statuses.py": ("this controller was left behind", "failover dns release"),
     "web/reports.py": ("_STATUS_OF_OLDER_VANTAGE",),
+    # A stored mark in a note, where 0.5.0 could not read a new field.
+    "execution/runs/outcome.py": ("ENDS_UNSERVED",),
     # These only choose how a sentence reads.
     "cli/advice.py": ("WITH_FOLDER_ARGUMENT",),
     "cli/membership/application_probe.py": ("HTTP ",),
