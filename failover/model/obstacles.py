@@ -11,9 +11,6 @@ from enum import Enum, StrEnum, auto
 
 from failover.model.values import value_type
 
-IN_VAIN = "in-vain"
-"""The rule that refuses a planned move because of an obstacle."""
-
 
 class ObstacleKind(StrEnum):
     """What defeats the move. The status stores these values."""

@@ -74,5 +74,5 @@ def test_a_duration_needs_its_unit(sent: Sent, tmp_path: Path) -> None:
 
 def test_the_plan_says_what_happens_to_open_connections(plain_plan: dict[str, Any]) -> None:
     text = shown(plain_plan)
-    assert re.search(r"last replicas [\w ]*shop [\w ]*north-1 stop without a wait", text)
-    assert "limit the age of connections at the ingress" in text
+    assert re.search(r"last replicas [\w ]*shop [\w ]*north-1 stop once the ingress has closed", text)
+    assert "they keep running" in text

@@ -57,7 +57,7 @@ class TwoProviders:
             for one in item["spec"].get("dns", []):
                 one.pop("zone")
                 one["zones"] = ["aws", "google"]
-                self.names.append((one["name"] + ".", one["type"], int(str(one["ttl"]).rstrip("s"))))
+                self.names.append((one["name"] + ".", one.get("type", "A"), int(str(one["ttl"]).rstrip("s"))))
         path.write_text("---\n".join(map(yaml.safe_dump, applications)))
 
     def _zone(self, name: str, world: Any, **own: str) -> dict[str, Any]:

@@ -83,15 +83,16 @@ async def test_a_token_file_that_is_no_text_is_refused(world: VendorWorld) -> No
     [("cloudflare", 1, 300), ("cloudflare", 120, 120), ("azure", 30, 30)],
     indirect=["world"],
 )
-async def test_the_offered_ttl_keeps_the_owners(
+async def test_without_a_ttl_the_owners_stays(
     world: VendorWorld, folder: ZoneFolder, ttl: int, offered: int
 ) -> None:
     for name in ("shop", "www"):
         world.fake.set_records(name, "A", ttl, *ALL)
     written = owned(world)
     (step,) = (await discovered(folder, SHOP))["next"]
-    assert f"`ttl: {offered}s` to keep" in step
-    assert (await discovered(folder, "www.example.test."))["policy"]["ttl"] == f"{offered}s"
+    assert f"TTL is {offered} s" in step
+    assert "remove `ttl` to keep" in step
+    assert "ttl" not in (await discovered(folder, "www.example.test."))["policy"]
     for values in (ALL[1:], (NORTH,), ALL):
         await move(world, record("www", *values, ttl=offered))
     assert owned(world) == written
@@ -103,15 +104,14 @@ async def test_a_proxied_name_has_no_ttl_to_keep(world: VendorWorld, folder: Zon
     assert (await discovered(folder, SHOP))["next"] == []
 
 
-@pytest.mark.parametrize(
-    ("world", "ttl", "offered"), [("cloudflare", 30, 60), ("azure", 10**6, 604_800)], indirect=["world"]
-)
-async def test_the_offered_ttl_is_one_that_a_policy_may_have(
-    world: VendorWorld, folder: ZoneFolder, ttl: int, offered: int
+@pytest.mark.parametrize(("world", "ttl"), [("cloudflare", 30), ("azure", 10**6)], indirect=["world"])
+async def test_a_ttl_that_no_policy_may_state_needs_no_step(
+    world: VendorWorld, folder: ZoneFolder, ttl: int
 ) -> None:
     world.fake.set_records("www", "A", ttl, *ALL)
     row = await discovered(folder, "www.example.test.")
-    assert any(re.search(rf"TTL is {ttl} s\D*policy's {offered} s$", step) for step in row["next"])
+    assert "ttl" not in row["policy"]
+    assert not [step for step in row["next"] if "TTL" in step]
     folder.publish(row["policy"])
     await folder.run("validate")
 

@@ -48,7 +48,7 @@ from failover.model.records import (
     Verification,
     ZoneChange,
 )
-from failover.model.steps import ChangeRecordsStep, ProveGoneStep, ScaleStep, WaitReadyStep
+from failover.model.steps import ChangeRecordsStep, ProveGoneStep, ScaleStep, WaitReadyStep, WaitStep
 from failover.model.time import Now
 from tests.execution.worlds import NOW, WALL, reading
 
@@ -184,6 +184,8 @@ class TinyShell:
             case Observe(step=ProveGoneStep() as step):
                 if self.world.replicas[step.cluster, step.workload] == 0:
                     self.append(StepDone(step=step.id))
+            case Observe(step=WaitStep() as step):  # this world's clients keep no connection
+                self.append(StepDone(step=step.id))
             case ReadBack():
                 self.read_back(run, action.step)
             case Attempt():

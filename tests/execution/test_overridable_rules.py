@@ -61,6 +61,7 @@ def test_every_rule_of_the_planner_stands_in_the_table() -> None:
         "empty-record-set",
         "unwritable",
         "no-manifests",
+        "fewer-replicas",
         "refused",
         "terminating",
         "earlier-cluster",

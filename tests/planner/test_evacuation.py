@@ -301,11 +301,12 @@ def test_an_applications_own_trouble_steers_only_itself() -> None:
 
 def test_a_drain_takes_the_source_away_only_after_the_old_answers_are_gone() -> None:
     made = World().plan(RunKind.DRAIN, "west", by_person=True)
-    assert kinds(made) == ["scale", "scale", "wait-ready", "change-records", "wait", "scale"]
+    assert kinds(made) == ["scale", "scale", "wait-ready", "change-records", "wait", "wait", "scale"]
     release = made.steps[-1]
     assert isinstance(release, ScaleStep)
     assert (release.cluster, release.after, release.phase) == (WEST, 0, Phase.RELEASE)
-    assert release.needs == (made.steps[4].id,)
+    assert release.needs == (made.steps[4].id, made.steps[5].id)
+    assert (made.steps[5].watched_cluster, made.steps[5].needs) == (WEST, (made.steps[4].id,))
     assert made.steps[4].seconds == 65.0  # type: ignore[union-attr]
     assert totals(made)["west"] == (6, 0)
 

@@ -43,7 +43,7 @@ OTHER_DIGEST = "2e070cd9b00a7c517d484e33a54b02498068aefdf9464ec3155b3236f36dcf49
 CASES = [
     ("unknown key", edit("guards.yaml", "perHour: 1 ", "perHuor: 1 "), "guards.yaml:10:3: spec.perHuor: there is no field 'perHuor' here; did you mean 'perHour'?"),
     ("unknown cluster", edit("applications.yaml", "{cluster: west-2, weight: 2", "{cluster: west-22, weight: 2"), "there is no cluster 'west-22'; did you mean 'west-2'?"),
-    ("unknown zone", edit("applications.yaml", "zone: example-test, type: A", "zone: exmaple-test, type: A"), "there is no zone 'exmaple-test'; did you mean 'example-test'?"),
+    ("unknown zone", edit("applications.yaml", "zone: example-test, ttl", "zone: exmaple-test, ttl"), "there is no zone 'exmaple-test'; did you mean 'example-test'?"),
     ("onShortage missing", edit("applications.yaml", "  onShortage: hold\n", ""), "onShortage is missing ... partial ... hold ... shed"),
     ("overlapping names", edit("applications.yaml", "name: ledger.example.test", "name: shop.example.test"), "shop.example.test. A already ... application shop"),
     ("outside the zone", edit("applications.yaml", "name: shop.example.test, zone", "name: shop.example.org, zone"), "not in zone example-test ... example.test."),
@@ -53,7 +53,7 @@ CASES = [
     ("duration without unit", edit("fleet.yaml", "    stable: 30m", "    stable: 30"), "write a duration with its unit"),
     ("vantage in no region", edit("fleet.yaml", "region: ap-south\n", "region: ap-suoth\n"), "there is no region 'ap-suoth'; did you mean 'ap-south'?"),
     ("auto without a fence", edit("fleet.yaml", "fence: best-effort", "#"), "mode auto ... `fence` ... central"),
-    ("no A address", edit("applications.yaml", "type: A, ttl", "type: AAAA, ttl"), "has no ipv6 ... AAAA"),
+    ("no A address", edit("applications.yaml", "example-test, ttl", "example-test, type: AAAA, ttl"), "has no ipv6 ... AAAA"),
     ("private endpoint", edit("fleet.yaml", "198.51.100.11", "10.0.0.11"), "10.0.0.11 is private ... spec.probes.allowCidrs"),
     ("cron", edit("schedules.yaml", "15 3 * * *", "15 25 * * *"), "'25' ... hour (0-23)"),
     ("the calendar's own name", edit("schedules.yaml", "name: nightly-check", "name: survivability"), "metadata.name: is reserved ... survivability ... validate"),
@@ -154,7 +154,7 @@ def test_an_error_in_the_fleet_hides_no_other(tmp_path: Path) -> None:
         edit("fleet.yaml", "profile: balanced", "profil: balanced"),
         edit("applications.yaml", "cluster: west, weight: 2", "cluster: wesst, weight: 2"),
         edit("applications.yaml", "  onShortage: hold\n", ""),
-        edit("applications.yaml", "zone: example-test, type: A", "zone: exmaple-test, type: A"),
+        edit("applications.yaml", "zone: example-test, ttl", "zone: exmaple-test, ttl"),
         edit("schedules.yaml", "Europe/Berlin", "Europe/Berln"),
         edit("schedules.yaml", "cluster/west-2", "cluster/wst-2"),
     ):

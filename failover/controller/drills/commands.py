@@ -38,9 +38,8 @@ from failover.model.drills import (
 from failover.model.errors import Refused, UsageError
 from failover.model.ids import Domain, VantageName
 from failover.model.journal import Entry, RunState
-from failover.model.obstacles import IN_VAIN
 from failover.model.plan import Plan, RunKind
-from failover.model.reasons import DELETES_CLAIMS, STARTS_EMPTY, Refusal
+from failover.model.reasons import DELETES_CLAIMS, IN_VAIN, STARTS_EMPTY, Refusal
 from failover.model.text import join_abbreviated, one_line
 from failover.model.values import replace, value_type
 from failover.status.conditions import conditions_of

@@ -12,9 +12,8 @@ from failover.model.databases import MAX_LAG_MIN_S, Database, Driver, part_name
 from failover.model.hosts import HOST_MISSING
 from failover.model.ids import ClusterName
 from failover.model.inventory import PermissionProblem
-from failover.model.obstacles import IN_VAIN
 from failover.model.policy import Application, Mode, Policy
-from failover.model.reasons import Refusal
+from failover.model.reasons import IN_VAIN, Refusal
 from failover.model.replication import ARCHIVING_S, DatabaseState, MemberRole, MemberState
 from failover.model.time import Now
 from failover.model.values import value_type

@@ -11,8 +11,7 @@ from failover.model.database_steps import PromotionMethod
 from failover.model.databases import Driver
 from failover.model.hosts import HOST_MISSING, HOST_REMEDY
 from failover.model.ids import ClusterName
-from failover.model.obstacles import IN_VAIN
-from failover.model.reasons import Refusal
+from failover.model.reasons import IN_VAIN, Refusal
 from failover.model.replication import MemberRole
 from failover.planner.databases.situation import NO_WRITER, DatabaseSituation, WriterDecision, keep_writer
 

@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from failover.model.dns_names import absolute_name
 from failover.model.ipv6_steps import follows_ipv4
-from failover.model.obstacles import IN_VAIN, Likelihood, ObstacleKind
+from failover.model.obstacles import Likelihood, ObstacleKind
 from failover.model.plan import ApplicationPlan, RunKind
 from failover.model.policy import Application
-from failover.model.reasons import Refusal
+from failover.model.reasons import IN_VAIN, Refusal
 from failover.model.values import replace
 from failover.planner.clients.failing_checks import refused_part
 from failover.planner.fleet_view import FleetView
@@ -26,9 +26,10 @@ def refuse_if_in_vain(fleet: FleetView, part: ApplicationSteps) -> ApplicationSt
     application, notes = fleet.policy.application(plan.application), dict[str, None]()
     for obstacle in _obstacles_met(fleet, application, plan):
         if is_planned and not _leaves_only_ipv6(fleet, application, obstacle):
-            code = "foreign-record" if obstacle.kind is ObstacleKind.FOREIGN_RECORD else IN_VAIN
             sentence = f"the {kind} would be in vain: {obstacle.sentence}"
-            refusal = Refusal(code=code, sentence=sentence, application=application.name, overridable=True)
+            refusal = Refusal(code=IN_VAIN, sentence=sentence, application=application.name, overridable=True)
+            if obstacle.kind is ObstacleKind.FOREIGN_RECORD:  # 0.5.0 has documented this rule's own override
+                refusal = replace(refusal, code="foreign-record")
             if not fleet.overridden(refusal):
                 return refused_part(part, refusal)
         if obstacle.kind is not ObstacleKind.FOREIGN_RECORD:  # the planning of the records has noted that
