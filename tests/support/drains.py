@@ -89,7 +89,7 @@ async def a_second_before(fleet: FakeFleet) -> tuple[str, Callable[[], bool]]:
     (wait,) = [
         step
         for step in run_of(fleet, run).plan.steps
-        if isinstance(step, WaitStep) and step.application == "ledger"
+        if isinstance(step, WaitStep) and step.application == "ledger" and not step.for_connections
     ]
 
     def over() -> bool:
