@@ -23,7 +23,8 @@ rm -rf "$work/site/bin"
 "${install[@]}" --no-deps --build-constraint constraints.txt . # only the files in failover/shipped/files.txt
 rm -rf "$work/site/bin" "$work"/site/failover-*.dist-info/direct_url.json
 "$here/prune-packages.sh" "$work/site"
-printf '#!/usr/bin/python3\nfrom failover.cli.main import main\n\nmain()\n' >"$work/failover"
+# The controller's worker processes import this script, and must not become controllers themselves.
+printf '#!/usr/bin/python3\nfrom failover.cli.main import main\n\nif __name__ == "__main__":\n    main()\n' >"$work/failover"
 chmod 755 "$work/failover"
 install -m 644 "$here/finish.sh" "$here/check.py" "$work"
 

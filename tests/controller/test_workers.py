@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import runpy
 import signal
 import subprocess
 import sys
@@ -156,3 +157,11 @@ def test_no_process_outlives_a_killed_controller(tmp_path: Path) -> None:
         finally:
             controller.kill()
         controller.communicate(timeout=60)  # each of its processes holds the pipe open until it ends
+
+
+def test_a_worker_that_imports_the_images_command_starts_no_controller(tmp_path: Path) -> None:
+    rootfs = (Path(__file__).parents[2] / "deploy/image/rootfs.sh").read_text()
+    (line,) = (line for line in rootfs.splitlines() if line.endswith('>"$work/failover"'))
+    subprocess.run(["sh", "-c", line], env={"work": str(tmp_path)}, check=True)
+    # This is what multiprocessing does in each worker. A call of `main` would end with SystemExit.
+    assert "main" in runpy.run_path(str(tmp_path / "failover"), run_name="__mp_main__")
