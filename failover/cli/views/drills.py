@@ -106,8 +106,8 @@ def show_drill(made: DrillReport, output: render.Format) -> None:
         )
     if (kept := made.kept_connections) is not None:
         render.paragraph(
-            f"failed requests on keep-alive connections: {wording.kept_failures(kept)} ({wording.about_kept(kept)}); no "
-            f"limit applies; previous drill: {wording.kept_failures(made.last_kept_connections)}"
+            f"failed requests on keep-alive connections: {wording.kept_failures(kept)} ({wording.about_kept(kept)}); "
+            f"none may fail; previous drill: {wording.kept_failures(made.last_kept_connections)}"
         )
     if made.remedy:
         render.paragraph(made.remedy, indent="  ")
