@@ -230,9 +230,13 @@ class DryRunChangesNothing(Oracle):
 
 
 def _as_written(policy: Policy) -> Policy:
-    """The policy without what the controller adds from the deployed manifests."""
+    """The policy without what the controller adds from the deployed manifests, and from the TTLs that it has read."""
     applications = (
-        replace(one, workloads=tuple(replace(item, released=None) for item in one.workloads))
+        replace(
+            one,
+            workloads=tuple(replace(item, released=None) for item in one.workloads),
+            dns=tuple(replace(name, served_ttl=None, fading_ttl=0) for name in one.dns),
+        )
         for one in policy.applications
     )
     return replace(policy, applications=tuple(applications))
