@@ -77,5 +77,7 @@ class Ports:
     closed: Mapping[ClusterName, str] = field(default_factory=dict)
     access_warnings: Sequence[AccessWarning] = ()
     unreadable_keys: Mapping[ZoneName, str] = field(default_factory=dict)
+    may_have_obstacles: bool = True
+    """False if nothing behind these ports can have a fault that only the live checks find, as in the simulation."""
     random: Random = field(default_factory=Random)
     watchdog: Watchdog = field(default_factory=Watchdog)

@@ -91,7 +91,7 @@ def test_a_suspended_cluster_that_answers_is_not_said_to_serve_clients() -> None
 def test_a_cut_that_heals_before_its_confirmation_pages_nobody() -> None:
     async def story() -> None:
         kinds = ("ingress", "api-server", "controller-cut-off", "etcd-cut-off")
-        cut = ({"kind": kind, "in": ["north"], "until": 40} for kind in kinds)
+        cut = ({"kind": kind, "in": ["north"], "until": 43} for kind in kinds)
         async with OutageStory(*cut, adaptive=False) as outage:
             received = outage.world.receivers.received
             await outage.holds(lambda: all(one.notifier != PAGER for one in received), until=75)

@@ -138,10 +138,8 @@ def test_a_short_suspension_is_shown_everywhere_and_pages_nobody(capsys: pytest.
     play(story, {"kind": "pods", "until": 80})
 
 
-@pytest.mark.parametrize(("start_s", "share", "is_paged_first"), [(10, 0.45, True), (30, 0.4, False)])
-def test_after_an_undo_one_page_is_open_and_no_move_is_offered(
-    start_s: int, share: float, is_paged_first: bool
-) -> None:
+@pytest.mark.parametrize(("start_s", "is_paged_first"), [(10, True), (30, False)])
+def test_after_an_undo_one_page_is_open_and_no_move_is_offered(start_s: int, is_paged_first: bool) -> None:
     """The page has the undo's reason, unless clients have failed for a minute before. Then `status` has it."""
 
     async def story(outage: Outage) -> None:
@@ -155,7 +153,7 @@ def test_after_an_undo_one_page_is_open_and_no_move_is_offered(
         assert (reason in str(page.message)) != is_paged_first
         assert "failover drain" not in outage.world.status_text()
 
-    play(story, {"kind": "bad-clients", "share": share})
+    play(story, {"kind": "bad-clients", "share": 0.4})
 
 
 def test_a_name_at_its_limit_pages_with_the_move() -> None:

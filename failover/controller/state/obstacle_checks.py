@@ -70,6 +70,8 @@ class ObstacleChecks:
             is_recent = now - last.at_mono < max(COMMAND_FRESH_S, PAUSE_FACTOR * last.took_s)
             if not is_recent or last.failed or last.generation != policy.generation:
                 due.append(target)
+        if not due:
+            return
         with suppress(TimeoutError):
             async with asyncio.timeout(COMMAND_PATIENCE_S):
                 await self.refresh(policy, due)
@@ -109,6 +111,8 @@ class ObstacleChecks:
     def _readable(self, policy: Policy) -> Iterator[str]:
         """Clusters come last, because there may be hundreds of clusters."""
         observed, ports = self._observed, self._ports
+        if not ports.may_have_obstacles:
+            return
         for zone in policy.zones:
             if zone.name in observed.zones and zone.name in ports.zones:
                 yield f"zone/{zone.name}"

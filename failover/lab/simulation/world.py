@@ -220,6 +220,7 @@ class SimulatedWorld(TrueState):
             shared_store=SimReplica(self, process, self._notes, self._volumes) if self.homes else None,
             telemetry=ProcessLog(self, process.holder),
             prober=prober,
+            may_have_obstacles=False,
             hosts=InMemoryHostLookup(),
             sender=SimSender(self.receivers, process),
             clusters={name: SimClusterPort(self, target, process) for name, target in self.clusters.items()},
