@@ -153,7 +153,23 @@ def folder_fleet(policies: Path | None = None) -> OwnFleet | None:
     """The fleet of the policy folder that the command names, that it is run beside, or that it is run in."""
     folder = policy_directory(policies)
     if str(folder) not in ("policies", "store:"):
-        return fleet_in(folder)
+        fleet = fleet_in(folder)
+        if policies is None:
+            _refuse_leftover_variable(fleet)
+        return fleet
+    return _working_fleet()
+
+
+def _refuse_leftover_variable(named: OwnFleet | None) -> None:
+    """A shell that was set up for one fleet, such as the lab, must not act on that one from another fleet's folder."""
+    if named is not None and (here := _working_fleet()) is not None and here.name != named.name:
+        raise OtherFleet(
+            f"{here}, but ${POLICIES_VARIABLE} leads to fleet {named.name}.\n"
+            f"  For fleet {here.name}, run `unset {POLICIES_VARIABLE} {STATE_VARIABLE}`. For fleet {named.name}, leave this folder"
+        )
+
+
+def _working_fleet() -> OwnFleet | None:
     if os.path.lexists("policies") or not os.path.lexists("fleet.yaml"):
         return fleet_in(Path("policies"))
     return fleet_in(Path())

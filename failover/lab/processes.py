@@ -90,6 +90,8 @@ class LabProcesses:
         self._launcher = self._launcher or Launcher()  # it imports while the files are written
         folder.mkdir(parents=True, exist_ok=True)
         folder.chmod(0o700)
+        if not (folder / ".gitignore").exists() and not (folder / ".git").exists():
+            (folder / ".gitignore").write_text("# A lab's keys, tokens and state.\n*\n")
         addresses = ["127.0.0.1", *(cluster.address for cluster in lab.clusters)]
         names = [lab.hostname_of(cluster) for cluster in lab.clusters]
         names += [f"{one.name}.{ZONE}" for one in lab.applications]

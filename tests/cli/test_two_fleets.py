@@ -149,6 +149,17 @@ def test_a_copied_folder_does_not_use_the_original_s_kubeconfigs(machine: Machin
         place_of(None)
 
 
+def test_another_fleet_s_variables_do_not_outrank_the_folder(machine: Machine) -> None:
+    state = machine.init("lab")
+    machine.init("production")
+    machine.patch.setenv("FAILOVER_STATE", str(state))
+    machine.patch.setenv("FAILOVER_POLICIES", str(machine.home / "lab/policies"))
+    with pytest.raises(OtherFleet, match=r"fleet production, but \$FAILOVER_POLICIES leads to fleet lab"):
+        place_of(None)
+    machine.patch.chdir(machine.home)
+    assert place_of(None).state == state
+
+
 def test_the_folder_s_context_is_preferred_to_the_current_one(machine: Machine) -> None:
     machine.client_file({"name": "prod", "fleet": "production"}, {"name": "stage", "fleet": "staging"})
     machine.enter("production")

@@ -6,9 +6,11 @@ roles, admission policies, backups and namespace. Applications and their DNS rec
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
 
 from failover.cli import exit_codes, render
-from failover.cli.directories import Place
+from failover.cli.actions.status import read_status
+from failover.cli.directories import Place, chosen_context
 from failover.cli.exit_codes import Stop
 from failover.cli.install import leftovers
 from failover.cli.install.lock import locked
@@ -176,6 +178,11 @@ class Uninstaller:
             render.paragraph(f"Controllers stay in {', '.join(sorted(left))}.")
         elif self._ends_the_fleet():
             render.paragraph("Nothing fails over or back afterwards.")
+            for domain in self._moved_domains(fleet):
+                render.paragraph(
+                    f"{domain} has not failed back, so its clients and replicas stay where they were moved. "
+                    f"To bring them back first: `failover failback {domain}`"
+                )
         if self._everything or not left:
             holding = [site.name for site in sites if _holds_counts(site)]
             holding += [entry.name for entry in others]
@@ -194,6 +201,18 @@ class Uninstaller:
             render.paragraph(
                 "The store's volumes and the Secrets stay, for the next `failover install`; --with-data deletes them."
             )
+
+    def _moved_domains(self, fleet: str) -> list[str]:
+        """Empty if no controller answers, which must not keep anybody from uninstalling."""
+        if self._place.fleet is None or self._place.fleet.name != fleet:
+            return []
+        with suppress(Stop):
+            if remote := chosen_context(self._place.fleet):
+                return [
+                    move["domain"]
+                    for move in read_status(replace(self._place, remote=remote)).get("moves", ())
+                ]
+        return []
 
     def _controllers_left(self) -> set[str]:
         if self._record is not None:  # the values of a cluster that was away may be old

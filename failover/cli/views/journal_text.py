@@ -11,6 +11,7 @@ from typing import Any
 from failover.cli.views.object_names import object_name
 from failover.model.command_words import command_sentence
 from failover.model.drills import DRILLS
+from failover.model.reasons import OPEN_CONNECTIONS
 from failover.model.records import PROXIED, label_of
 from failover.model.text import ToldErrors, exact_duration, join_abbreviated, run_kind_text
 
@@ -104,6 +105,12 @@ class JournalFormatter:
             known.update({step["id"]: step for step in event["plan"]["steps"]})
         if event["kind"] == "run-opened":
             self._actors[row["run"]] = event["actor"]
+
+
+def _failure_text(step: Any, refusal: Any) -> str:
+    if refusal["code"] == OPEN_CONNECTIONS:  # nothing has failed, and the sentence says what stays
+        return str(refusal["sentence"])
+    return f"{step_text(step)} failed: {refusal['sentence']}"
 
 
 def step_text(step: Row) -> str:
@@ -306,7 +313,7 @@ _SENTENCES: dict[str, Callable[[Row, Row, Row], str]] = {
     "effect": _describe_effect,
     "step-done": _describe_step_done,
     "resolvers-asked": _describe_resolvers,
-    "step-failed": lambda row, event, step: f"{step_text(step)} failed: {event['refusal']['sentence']}",
+    "step-failed": lambda row, event, step: _failure_text(step, event["refusal"]),
     "run-halted": lambda row, event, step: f"halted: {event['refusal']['sentence']}",
     "run-resumed": lambda row, event, step: f"resumed by {event['actor']}",
     "abort-requested": lambda row, event, step: (

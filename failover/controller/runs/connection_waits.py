@@ -92,7 +92,10 @@ class ConnectionWaits:
 
 
 def _left_running(step: WaitStep, why: str) -> StepFailed:
-    sentence = f"the replicas of {step.application} in {step.watched_cluster} keep running for open connections: {why}"
+    sentence = (
+        f"the replicas of {step.application} in {step.watched_cluster} keep running for open connections: {why}. "
+        "Stopping them fails every request on those connections, so first have the ingress close old ones (docs/guides/connections.md)"
+    )
     return StepFailed(
         step=step.id, refusal=Refusal(code=OPEN_CONNECTIONS, sentence=sentence, overridable=False)
     )

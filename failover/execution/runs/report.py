@@ -31,6 +31,7 @@ from failover.model.journal import (
     StepState,
 )
 from failover.model.plan import ApplicationPlan, RunKind
+from failover.model.reasons import OPEN_CONNECTIONS
 from failover.model.records import PROXIED, ServerAnswer
 from failover.model.step_names import step_name_by_id
 from failover.model.step_rows import StepRow
@@ -416,6 +417,8 @@ def _describe_event(run: Run, event: object) -> str:
         case AbortRequested():
             return f"abort requested by {event.actor}: {event.reason}".rstrip(": ")
         case StepFailed():
+            if event.refusal.code == OPEN_CONNECTIONS:
+                return event.refusal.sentence
             return f"{step_name_by_id(run.plan, event.step)} failed: {event.refusal.sentence}"
         case RunClosed():
             state = outcome_of(run.plan, run).state if event.state is RunState.DONE else event.state
