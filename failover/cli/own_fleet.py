@@ -26,7 +26,7 @@ PRIVATE_PARTS = (
     "/*.db*",
     f"/{OWNER_FILE}",
 )
-"""What Git must ignore in a state directory, which may lie beside the policy folder."""
+"""The `.gitignore` patterns of a state directory, which may lie in the same repository as the policy."""
 BYTES_MAX = 1024 * 1024
 """The size limit of a policy file."""
 _NAME = r"[a-z0-9][-a-z0-9.]{0,62}"

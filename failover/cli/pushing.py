@@ -100,9 +100,8 @@ def _objective_changes(place: Place, held: FetchedPolicy, bundle: Bundle) -> lis
     policies = [load_bundle(replace(one, teams=held.teams)).policy for one in (held.bundle, bundle)]
     before, after = map(stated_rpos, policies)
     if any(one.survives or one.rto_s for policy in policies for one in policy.applications):
-        after += forecast_by(place, bundle)[
-            "objective_results"
-        ]  # first, since an older controller refuses this one
+        # The new policy is asked for first, since an older controller refuses it.
+        after += forecast_by(place, bundle)["objective_results"]
         before += forecast_by(place, None)["objective_results"]
     return objective_changes(before, after)
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from failover.model.errors import StoreError
 
 STALL_S = 45.0
-"""What a tick may take beyond the length of the lease, for which a write to the store is retried."""
+"""Seconds that a tick may last beyond one lease. A write to the store is retried for one lease, so that much is normal."""
 ELECTION_S = 120.0
 """For one attempt to lead, or one renewal of the lease."""
 WORK_S = 300.0

@@ -13,7 +13,7 @@ from failover.model.values import value_type
 
 
 class ObstacleKind(StrEnum):
-    """What defeats the move. The status stores these values."""
+    """Reasons why moving replicas or DNS records would fail. The status stores these values."""
 
     REVERTED_REPLICAS = "reverted-replicas"
     """A delivery tool sets the replica count back, and the cluster holds no counts."""
@@ -47,7 +47,7 @@ class Likelihood(Enum):
 
 @value_type
 class ObstacleScope:
-    """What a problem of a zone, cluster or database certainly defeats.
+    """The DNS names, workloads or database members that a problem of a zone, cluster or database blocks.
 
     `subject`: one DNS name (absolute), workload (`kind/namespace/name`) or database member's cluster; "" for all of them. `record_type`: "" for every
     type of that DNS name. `clusters`: where an unmoved record leads, if that is known. `application`: set if only its

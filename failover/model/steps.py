@@ -22,6 +22,7 @@ from failover.model.values import value_type
 from failover.model.zones import ZONE_PATIENCE_S
 
 CLOSED_IN = ":closed-in:"
+"""In the id of a wait step, precedes the cluster whose ingress must be seen to close a connection."""
 
 
 class ScaleField(StrEnum):

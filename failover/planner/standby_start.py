@@ -244,10 +244,8 @@ def _why_start_fails(
 ) -> str:
     """A tool may wait for minutes before it reverts a count, so a short start would not show it."""
     for obstacle in fleet.once(replica_obstacles, application):
-        if (obstacle.cluster, obstacle.workload) == (
-            cluster,
-            state.ref,
-        ) and obstacle.likelihood is Likelihood.CERTAIN:
+        is_this_standby = obstacle.cluster == cluster and obstacle.workload == state.ref
+        if is_this_standby and obstacle.likelihood is Likelihood.CERTAIN:
             return obstacle.sentence
     return f"{state.ref}: {state.unscalable}" if state.unscalable else ""
 

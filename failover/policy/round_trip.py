@@ -119,7 +119,7 @@ def _change_list(node: CommentedSeq, old: list[Any], new: list[Any]) -> None:
 
 
 def _identity(item: Any) -> str:
-    """What makes an item of a list the same one after a change."""
+    """The key that matches a list item before and after an edit: its namespace and name, or else its whole value."""
     if isinstance(item, dict) and "name" in item:
         return repr((item.get("namespace"), item["name"]))
     return repr(item)

@@ -37,7 +37,7 @@ ERRORS = {
 }
 """By `grpc-status`. The `local` ones correspond to HTTP 403, 429 and 401."""
 UNAVAILABLE = {b":status": b"200", b"grpc-status": b"14"}
-"""What a gRPC client makes of a request that the server drops."""
+"""The headers of status UNAVAILABLE, which gRPC clients report when the server drops a request."""
 NOT_GRPC = ProbeResult(outcome=Outcome.WRONG_ANSWER, detail="the answer is not gRPC")
 
 

@@ -104,9 +104,8 @@ class ProberSet:
             return why_probe_forbidden(request.address, self._allow_cidrs)
 
         if request.is_grpc:
-            from failover.probes.kept_grpc import (
-                KeptGrpcConnection,
-            )  # most vantages never need to load protobuf
+            # Imported here, since most vantages never need to load protobuf.
+            from failover.probes.kept_grpc import KeptGrpcConnection
 
             return KeptGrpcConnection(request, self._local_addr, refusal, self._find_secret)
         return http.KeptConnection(request, self._local_addr, refusal, self._find_secret)

@@ -16,7 +16,7 @@ EFFECTS: dict[str, str] = {
     ObstacleKind.FOREIGN_RECORD: "failover cannot move clients of {applications} away from {lost}",
     ObstacleKind.UNMOVED_RECORD: "some clients of {applications} still go to {lost}",
 }
-"""What still fails after a loss. The other kinds have pages of their own once they strike: `set-back` and `zone-refuses`."""
+"""The sentence about failing clients after a loss, by kind of obstacle. Other kinds page as `set-back` or `zone-refuses`."""
 
 
 def obstacle_conditions(status: Status) -> Iterator[Condition]:

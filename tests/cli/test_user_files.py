@@ -4,6 +4,7 @@ import codecs
 import errno
 import os
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -12,6 +13,7 @@ from failover.cli.client.client_file import read_context
 from failover.cli.directories import Place
 from failover.cli.exit_codes import Stop
 from failover.cli.install.access import ClientFile
+from failover.cli.install.printing import print_values
 from failover.cli.login import _save_session, logout
 from failover.cli.membership.departure import UnjoinOptions, unjoin
 from failover.cli.membership.files import document_text, write_atomically
@@ -162,3 +164,14 @@ def test_a_refreshed_token_changes_only_its_user(tmp_path: Path) -> None:
         load_kubeconfig([str(file)]).entry("user", "me"), {"refresh-token": "a", "id-token": "b"}
     )
     assert file.read_text() == text.replace("old\n---", "a\n        id-token: b\n---")
+
+
+def test_install_print_leaves_a_values_file_that_it_did_not_write(tmp_path):
+    own = tmp_path / "west" / "values.yaml"
+    own.parent.mkdir()
+    own.write_text("replicas: 3  # ours\n")
+    layout = SimpleNamespace(sites=[SimpleNamespace(name="east"), SimpleNamespace(name="west")])
+    with pytest.raises(Stop, match="was not written by --print"):
+        print_values(layout, tmp_path)
+    assert own.read_text() == "replicas: 3  # ours\n"
+    assert not (tmp_path / "east").exists()

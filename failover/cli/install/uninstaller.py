@@ -24,7 +24,7 @@ from failover.cli.run_plan import confirm
 from failover.kube.fence import FENCE_PATH, HOLDS_KEY, text_in
 from failover.kube.holds import held_in
 from failover.kube.joining.footprint import delete_footprint, joined_fleet, read_footprint
-from failover.model.errors import PolicyError, TargetError
+from failover.model.errors import LocalFault, PolicyError, TargetError
 from failover.model.ids import ClusterName
 from failover.model.policy import ClusterEntry, Policy
 from failover.model.text import join_abbreviated
@@ -203,10 +203,10 @@ class Uninstaller:
             )
 
     def _moved_domains(self, fleet: str) -> list[str]:
-        """Empty if no controller answers, which must not keep anybody from uninstalling."""
+        """Empty if no controller answers or the client file is broken. Neither may keep anybody from uninstalling."""
         if self._place.fleet is None or self._place.fleet.name != fleet:
             return []
-        with suppress(Stop):
+        with suppress(Stop, LocalFault):
             if remote := chosen_context(self._place.fleet):
                 return [
                     move["domain"]

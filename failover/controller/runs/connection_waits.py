@@ -19,6 +19,11 @@ from failover.probes import Dialer
 from failover.probes.connection_watch import ConnectionWatch
 from failover.supervision import cancel_and_wait, start_task
 
+UNWATCHABLE = (
+    "failover cannot see connections close without an HTTP or gRPC check, "
+    "and no `connectionDrain` states how long they last"
+)
+
 
 @dataclass(slots=True)
 class _Watch:
@@ -79,7 +84,7 @@ class ConnectionWaits:
         requests = context.kept_requests_at(step.application, cluster)
         doubts = await asyncio.gather(*map(connections.until_closed, requests))
         if not requests:
-            doubts = ["failover cannot see connections close without an HTTP or gRPC check"]
+            doubts = [UNWATCHABLE]
         if not is_awaited():  # a run that is halted and resumed starts over
             del self._watches[run_id, step.id]
         elif doubt := next(filter(None, doubts), ""):

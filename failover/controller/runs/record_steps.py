@@ -107,9 +107,8 @@ class RecordSteps:
         context = self._context
         for other in without_ipv6_steps(zone_steps(run, step.zone, step.application)):
             if run.steps[other.id].state is StepState.INTENDED:
-                return (
-                    False  # only the fence can tell whether that change landed, and this step writes the same
-                )
+                # Only the fence can tell whether that change landed, and this step writes the same.
+                return False
         # A new process learns from the zone that the policy includes the AAAA record.
         if step.zone in context.observed.served.states or step.zone not in context.ports.zones:
             return True

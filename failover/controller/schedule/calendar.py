@@ -112,9 +112,8 @@ class Calendar:
             if self._epoch is not None:
                 await self._journal_again()
         if self._epoch is not None:
-            await (
-                self._windows.follow()
-            )  # a plan for each application that is due, each with its own time limits
+            # This plans for each application that is due, and each plan has its own time limits.
+            await self._windows.follow()
 
     async def _follow_leadership(self) -> None:
         """Starts the schedules on becoming leader, and stops them when leadership ends. Raises StoreError before anything has
