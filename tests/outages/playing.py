@@ -16,6 +16,7 @@ from .world import PACES, OutageWorld
 from .yardsticks import do_nothing
 
 PERSON_S, QUIET_S = 300, 30
+REMOVAL_MAX_S = 2700
 STATUS_TOLD_AT, LOADS_TOLD_EVERY_S = (280, 580), 20
 
 
@@ -100,10 +101,13 @@ async def play(shape: Shape, options: Options) -> Result:
         world.background_tasks.append(asyncio.ensure_future(person(world, result)))
     recorder = _Recorder(world, result)
     has_settled = _Served(world) if options.pages_count else _Quiet(world, result)
-    for second in range(shape.played_s):
+    removal, played_s = _Removal(world), 0
+    while played_s < shape.played_s or removal.is_awaited:
+        second, played_s = played_s, played_s + 1
         recorder.record(second, world.play_second(second))
         await world.clock.sleep(1)
-        if has_settled(second):
+        removal.note(second)
+        if has_settled(second) and not removal.is_awaited:
             result.told.append((second, "settled: the controllers stop"))
             break
     _record_pages(world, result)
@@ -112,7 +116,7 @@ async def play(shape: Shape, options: Options) -> Result:
     result.defects = list(world.defects)
     answers = world.answers()
     await world.end()
-    for later in range(second + 1, shape.seconds):  # DNS stays as it is, while pods and autoscalers go on
+    for later in range(played_s, shape.seconds):  # DNS stays as it is, while pods and autoscalers go on
         result.failing_at_end = world.physics.step(later, answers)
         if later < shape.played_s:
             recorder.record_overload()
@@ -190,6 +194,25 @@ class _Recorder:
         if self._last_told.get(topic) != text:
             self._last_told[topic] = text
             self._result.told.append((second, text))
+
+
+class _Removal:
+    """Keeps the play of a fleet going until the replicas that automation has added are gone, because their removal can do harm.
+
+    It does so only if the faults end within the shape's minutes. No yardstick fails a request after that.
+    """
+
+    def __init__(self, world: OutageWorld) -> None:
+        shape = world.physics.shape
+        self._world, self._until = world, 0
+        self._is_due = shape.own_fleet and shape.faults_end < shape.played_s == shape.seconds
+        self.is_awaited = False
+
+    def note(self, second: int) -> None:
+        leader = self._world.leader()
+        if leader is not None and leader.context.history.preparations:
+            self._until = second + QUIET_S
+        self.is_awaited = self._is_due and second < min(self._until, REMOVAL_MAX_S)
 
 
 class _Served:

@@ -1,46 +1,88 @@
-"""Shows that a refactoring changes no decision: records every plan of many seeds, and compares a later run with the record.
+"""Shows that a refactoring changes no decision: records the plans, status and pages of many seeds, and compares them later.
 
     python -m tests.simulation.plans record build/plans     # before the change
     python -m tests.simulation.plans compare build/plans    # after it
 
-Each seed, and each saved seed of the corpus, gets one compressed file. Its first line is the digest of the seed's log. Each further line is
-a plan as canonical JSON, whether or not it became a run. `compare` writes what differs beside the record, as `NAME.new.gz`.
+Each seed, and each saved seed of the corpus, gets one compressed file. Its first line is the digest of the seed's log. Each
+further line begins with its kind:
+
+* `plan`: a plan as canonical JSON, whether or not it became a run.
+* `status`: the time and the digest of a status that a controller has built.
+* `condition`: a finding of that status, with its sentence and commands.
+* `page`: a message to a notifier's receiver.
+
+`compare` writes what differs beside the record, as `NAME.new.gz`.
 """
 
 import argparse
 import gzip
 import sys
+from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from failover.lab.simulation.player import play
+from failover.controller.status.condition_watch import ConditionWatch
+from failover.lab.fakes.receivers import Receivers
+from failover.lab.simulation.fleet import DATABASE_SEEDS, DRILL_SEEDS, HOT_SEEDS, STEP_SEEDS, VOLUME_SEEDS
+from failover.lab.simulation.player import Result, play
 from failover.lab.simulation.saved_seed import read_saved_seed
-from failover.model.codec import canonical_json
+from failover.model.codec import canonical_json, digest
+from failover.model.notifier import Message, Notifier
 from failover.model.plan import Plan
+from failover.status.document import Status
 
 CORPUS = Path(__file__).parent / "corpus"
-SEEDS = (*range(1, 451), *range(9_000_001, 9_000_041), *range(8_000_001, 8_000_011))
-"""450 ordinary seeds, 40 with a database and 10 with drills."""
+SEEDS = (
+    *range(1, 451),
+    *DATABASE_SEEDS[:40],
+    *DRILL_SEEDS[:10],
+    *STEP_SEEDS[:30],
+    *VOLUME_SEEDS[:30],
+    *HOT_SEEDS[:40],
+)
 
 
 def played(name: str) -> list[str]:
-    """The digest and the distinct plans of `seed-N` or of a file in the corpus."""
-    plans: dict[str, None] = {}
-    construct = Plan.__init__
+    """The lines of `seed-N` or of a file in the corpus."""
+    if name.startswith("seed-"):
+        return lines_of(partial(play, int(name.removeprefix("seed-"))))
+    return lines_of(read_saved_seed(CORPUS / f"{name}.json").play)
+
+
+def lines_of(play_once: Callable[[], Result]) -> list[str]:
+    """The digest of the log, and then each distinct line."""
+    lines: dict[str, None] = {}
+    construct, build_status, take = Plan.__init__, ConditionWatch.fresh_status, Receivers.take
 
     def record_plan(plan: Plan, **fields: Any) -> None:
         construct(plan, **fields)
-        plans[canonical_json(plan)] = None
+        lines[f"plan {canonical_json(plan)}"] = None
 
-    with mock.patch.object(Plan, "__init__", record_plan):
-        if name.startswith("seed-"):
-            result = play(int(name.removeprefix("seed-")))
-        else:
-            result = read_saved_seed(CORPUS / f"{name}.json").play()
-    return [result.digest, *plans]
+    def record_status(watch: ConditionWatch) -> Status:
+        status = build_status(watch)
+        lines[f"status {status['at']} {digest(status)}"] = None
+        for condition in watch.conditions.values():
+            lines[f"condition {canonical_json(condition.row())}"] = None
+        return status
+
+    def record_page(receivers: Receivers, notifier: Notifier, message: Message) -> None:
+        lines[f"page {notifier.name} {canonical_json(message)}"] = None
+        take(receivers, notifier, message)
+
+    with (
+        mock.patch.object(Plan, "__init__", record_plan),
+        mock.patch.object(ConditionWatch, "fresh_status", record_status),
+        mock.patch.object(Receivers, "take", record_page),
+    ):
+        result = play_once()
+    return [result.digest, *lines]
+
+
+def differing_kinds(before: list[str], after: list[str]) -> set[str]:
+    return {line.split(" ", 1)[0] for line in set(before[1:]) ^ set(after[1:])}
 
 
 def _write(path: Path, lines: list[str]) -> None:
@@ -61,7 +103,7 @@ def compare(folder: Path, name: str) -> str:
     if before == after:
         return "same"
     _write(folder / f"{name}.new.gz", after)
-    return "DIFFERS in its log" if before[1:] == after[1:] else "DIFFERS in its plans"
+    return f"DIFFERS in {', '.join(sorted(differing_kinds(before, after))) or 'its log'}"
 
 
 def main() -> int:
@@ -70,7 +112,7 @@ def main() -> int:
     parser.add_argument("action", choices=("record", "compare"))
     parser.add_argument("folder", type=Path)
     parser.add_argument(
-        "names", nargs="*", help="such as seed-17 or 12-owed; the corpus and 500 seeds by default"
+        "names", nargs="*", help="such as seed-17 or 12-owed; the corpus and 600 seeds by default"
     )
     options = parser.parse_args()
     names = options.names or [

@@ -121,6 +121,9 @@ def _requests(balance: Balance) -> dict[str, float]:
         "failed": round(max(0.0, balance.failed), 2),
         "saved": round(balance.saved, 2),
         "harmed": round(balance.harmed, 2),
+        "harmed_by_shedding": round(balance.by_shedding, 2),
+        "harmed_by_second_fault": round(balance.by_second_fault, 2),
+        "harmed_by_mistake": round(balance.by_mistake, 2),
     }
 
 
@@ -150,6 +153,16 @@ def _show_requests_of_sweep(requests: dict[str, Any]) -> None:
             ]
         )
     render.table(REQUEST_COLUMNS, rows, wide=True)
+    render.line(_format_harm(requests["all"]))
+
+
+def _format_harm(sums: dict[str, Any]) -> str:
+    mistakes = sums["harmed_by_mistake"]
+    ratio = f", which is one for {sums['saved'] / mistakes:.1f} saved" if mistakes else ""
+    return (
+        f"harmed: {sums['harmed_by_shedding']:.0f} by shedding that the policy orders, "
+        f"{sums['harmed_by_second_fault']:.0f} by a second fault before its detection, {mistakes:.0f} by mistake{ratio}"
+    )
 
 
 def _finding(one: Violation) -> dict[str, Any]:

@@ -4,8 +4,10 @@ Each cluster's autoscaler follows that cluster's share of the traffic, so replic
 """
 
 from collections import defaultdict, deque
+from dataclasses import replace
 from math import ceil, sin
 
+from failover.lab.fakes.workloads import InMemoryWorkload
 from failover.lab.simulation.fleet import API
 from failover.lab.simulation.lost_requests import answered_shares
 from failover.lab.simulation.true_state import TrueState
@@ -33,8 +35,21 @@ async def autoscale(world: TrueState) -> None:
                 continue
             recent[name].extend([workload.wanted] if not recent[name] else [])
             recent[name].append(ceil(load * shares.get(name, 0.0) - 0.01) if world.serves(name) else 0)
+            _report_cpu(world, name, workload)
             limits = workload.autoscaler
             wanted = max(limits.min_replicas, min(limits.max_replicas, max(recent[name])))
             if wanted != workload.wanted:
                 cluster.set_replicas(API, wanted, MANAGER)
         await world.clock.sleep(EVERY_S)
+
+
+def _report_cpu(world: TrueState, cluster: ClusterName, workload: InMemoryWorkload) -> None:
+    """The replicas reach their limit long before their CPU does, so this figure promises capacity that they lack."""
+    at_limit, autoscaler = world.behaviour.cpu_at_limit, workload.autoscaler
+    if at_limit is None or autoscaler is None or not workload.ready:
+        return
+    load = world.requests.load.get("ledger", {}).get(cluster, 0.0)
+    cpu = round(at_limit * min(1.0, load / (world.behaviour.headroom * workload.ready)), 2)
+    if cpu != autoscaler.utilisation:
+        version = str(int(autoscaler.resource_version) + 1)
+        workload.autoscaler = replace(autoscaler, utilisation=cpu, resource_version=version)

@@ -1,10 +1,12 @@
 """How the applications of a simulated fleet behave under load, and how their team monitors them."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import ceil, inf
 from random import Random
 
 from failover.model.codec import later
+
+from .load_effects import Strain
 
 HEALTH_PATH = "/healthz"
 """This path uses no dependency, so it can pass while every page fails."""
@@ -17,6 +19,10 @@ ADAPTIVE_SHARES = {"shop": 0.6, "ledger": 0.4}
 """The fraction of seeds in which each application has `traffic: adaptive`. For `ledger`, with its single writer, that must do nothing."""
 STATED_LOAD_SHARE, STATED_LOAD_ERROR = 1 / 3, 0.25
 """The fraction of seeds whose policy states its load, and by how much of the true load it may be wrong."""
+HOT_HEADROOM_RANGE = (1.05, 1.4)
+"""The controller assumes 1.5, and at least 1.2 where it is cautious."""
+HOT_COLLAPSE_SHARE, HOT_RETRY_SHARE, HOT_RETRIES = 0.5, 0.5, 2
+HOT_CPU_RANGE = (0.4, 0.8)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,13 +44,22 @@ class Behaviour:
     """The usual utilisation according to the policy, from 0 to 1. The true one is 1 / `headroom`."""
     faults_wait_for_clients: bool = later(False)
     """Whether the times of faults count from the clients' arrival, and not from second 0. Slow pods delay the first deploy."""
+    collapses: bool = later(False)
+    """Whether overloaded replicas soon answer nobody."""
+    retries: int = later(0)
+    """The further attempts that a client makes at the same address after a failure."""
+    cpu_at_limit: float | None = later(None)
+    """The CPU utilisation that autoscalers report for a replica that carries all it can. None if they report none."""
 
     @property
     def is_possible(self) -> bool:
-        numbers = (self.headroom, self.start_s, self.objective_ms)
+        numbers = (self.headroom, self.start_s, self.objective_ms, self.cpu_at_limit)
         if self.stated_utilisation is not None and not 0 < self.stated_utilisation <= 1:
             return False
         return all(one is None or 0 < one < inf for one in numbers) and self.probe_path.startswith("/")
+
+    def new_strain(self) -> Strain:
+        return Strain(collapses=self.collapses, retries=self.retries)
 
     def safe_floor(self, floor: int) -> int:
         """Raise a policy's `floor` so that it permits no overload. From a headroom of 1.5, the planner's two thirds suffice."""
@@ -57,6 +72,9 @@ class Behaviour:
             f"the probe asks {self.probe_path}, latency objective {objective}"
             + "".join(f", {name} is adaptive" for name in self.adaptive)
             + (f", stated utilisation {self.stated_utilisation:.0%}" if self.stated_utilisation else "")
+            + (", replicas collapse" if self.collapses else "")
+            + (f", clients retry {self.retries} times" if self.retries else "")
+            + (f", {self.cpu_at_limit:.0%} CPU at the limit" if self.cpu_at_limit else "")
         )
 
 
@@ -76,6 +94,20 @@ def draw_behaviour(seed: int) -> Behaviour:
         adaptive=tuple(name for name, share in ADAPTIVE_SHARES.items() if dice.random() < share),
         stated_utilisation=_draw_stated_utilisation(seed, headroom),
         faults_wait_for_clients=True,
+    )
+
+
+def draw_hot_behaviour(seed: int) -> Behaviour:
+    """Draw replicas that suit none of the controller's assumptions. Their limit is not the CPU, but memory or connections."""
+    dice = Random(f"hot/{seed}")  # noqa: S311 - reproducible, not secret
+    headroom = round(dice.uniform(*HOT_HEADROOM_RANGE), 2)
+    return replace(
+        draw_behaviour(seed),
+        headroom=headroom,
+        stated_utilisation=_draw_stated_utilisation(seed, headroom),
+        collapses=dice.random() < HOT_COLLAPSE_SHARE,
+        retries=HOT_RETRIES if dice.random() < HOT_RETRY_SHARE else 0,
+        cpu_at_limit=round(dice.uniform(*HOT_CPU_RANGE), 2),
     )
 
 

@@ -1,5 +1,7 @@
 """Follows where DNS sends the clients of a simulated fleet, so that probes meet the same overload as clients."""
 
+from failover.model.ids import ClusterName
+
 from .fleet import MAIN_WORKLOADS
 from .judge import truth
 from .lost_requests import Resolvers
@@ -18,7 +20,21 @@ async def follow_clients(world: TrueState) -> None:
             )
             world.requests.load[application] = {name: share * demand for name, share in shares.items()}
             for name in world.clusters:
-                if world.carried_share(name, application) < 1:
-                    world.requests.failed_at[name, application] = world.mono
+                _pass_second(world, name, application)
         world.refresh_serving()
         await world.clock.sleep(1.0)
+
+
+def _pass_second(world: TrueState, cluster: ClusterName, application: str) -> None:
+    requests, place = world.requests, (cluster, application)
+    world.strains[application].pass_second(
+        cluster,
+        load=requests.load[application].get(cluster, 0.0),
+        capacity=world.behaviour.headroom * truth.ready_of(world, cluster, MAIN_WORKLOADS[application]),
+        answers=truth.answered_share(world, cluster, application),
+    )
+    if world.carried_share(cluster, application) < 1:
+        requests.failed_at[place] = world.mono
+        requests.overloaded_since.setdefault(place, world.mono)
+    else:
+        requests.overloaded_since.pop(place, None)

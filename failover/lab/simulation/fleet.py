@@ -48,7 +48,7 @@ from failover.model.timing import Profile, Timing
 from failover.model.traffic import StatedLoad
 from failover.model.zones import DNSName, Zone, ZoneServer
 
-from .behaviour import PLAIN_BEHAVIOUR, Behaviour, draw_behaviour
+from .behaviour import PLAIN_BEHAVIOUR, Behaviour, draw_behaviour, draw_hot_behaviour
 
 CLUSTER_LOCATIONS = (
     ("alpha", "north", "north-a", "north-a1"),
@@ -217,6 +217,9 @@ WITH_VOLUMES = tuple(
     replace(size, name=f"{size.name}-volumes", volumes=True) for size in (SMALL, INSTALLED, FEW_VANTAGES)
 )
 SHAPES |= {shape.name: shape for quiet in WITH_VOLUMES for shape in (quiet, quiet.with_notifiers())}
+HOT_SEEDS = range(5_000_001, 6_000_000)
+"""Ordinary fleets and faults, with replicas that carry less than the controller assumes, and suffer under overload."""
+HOT_AUTOSCALED_EVERY = 3
 PAGER, CHAT = "pager", "chat"
 NOTIFIERS = (
     Notifier(name=CHAT, type=NotifierType.SLACK, severities=()),
@@ -268,6 +271,12 @@ def shape_of(seed: int) -> Shape:
     if seed in VOLUME_SEEDS:
         shape = _maybe_add_notifiers(seed, WITH_VOLUMES[seed % len(WITH_VOLUMES)])
         return replace(shape, behaviour=draw_behaviour(seed))
+    if seed in HOT_SEEDS:
+        shape = _undrilled_shape(seed)
+        # Only an autoscaler reports the CPU.
+        if not shape.trait and seed % HOT_AUTOSCALED_EVERY == 0:
+            shape = shape.with_trait(AUTOSCALED)
+        return replace(shape, behaviour=draw_hot_behaviour(seed))
     if seed in STEP_SEEDS:
         # An adaptive application cannot have a promotion, so few are adaptive.
         behaviour = replace(draw_behaviour(seed), adaptive=() if seed % 4 else ("shop",))
@@ -329,8 +338,9 @@ def build_policy(random: Random, shape: Shape = WHOLE) -> Policy:
     even = tuple(PlacementRule(cluster=name) for name in names)
     rules = (replace(even[0], weight=2), *even[1:]) if shape.trait == WEIGHTED else even
     mode = random.choices((Mode.AUTO, Mode.APPROVE, Mode.RECOMMEND), (0.86, 0.1, 0.04))[0]
-    # The replicas of a seed fail only the requests that they cannot carry.
-    load = StatedLoad(utilisation=shape.behaviour.stated_utilisation, collapses=False)
+    # A team that states its load also knows whether its replicas collapse.
+    utilisation = shape.behaviour.stated_utilisation
+    load = StatedLoad(utilisation=utilisation, collapses=bool(utilisation) and shape.behaviour.collapses)
     shop = Application(
         name=ApplicationName("shop"),
         mode=mode,

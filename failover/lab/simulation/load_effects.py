@@ -1,6 +1,6 @@
-"""Two ways in which moving clients hurts: pods that collapse under overload, and errors that come with the clients.
+"""Ways in which moving clients hurts: pods that collapse, retries that add load, and errors that come with the clients.
 
-Both follow from the load alone, so a score can compute them without a simulated fleet.
+All follow from the load alone, so a score can compute them without a simulated fleet.
 """
 
 from collections import Counter
@@ -26,6 +26,32 @@ class CollapsingPods:
         if self._changing_s[place] >= (COLLAPSE_S if overloaded else RECOVERY_S):
             self.down ^= {place}
             self._changing_s[place] = 0
+
+
+class Strain:
+    """The effect of collapses and retries on one application's capacity. Call `pass_second` each second for each place."""
+
+    def __init__(self, *, collapses: bool, retries: int) -> None:
+        self._pods = CollapsingPods() if collapses else None
+        self._retries = retries
+        self._attempts: dict[str, float] = {}
+
+    def useful_share(self, place: str) -> float:
+        """The part of the place's capacity that is left for first attempts."""
+        if self._pods is not None and place in self._pods.down:
+            return 0.0
+        return 1 / self._attempts.get(place, 1.0)
+
+    def pass_second(self, place: str, *, load: float, capacity: float, answers: float) -> None:
+        """`load`: of first attempts. `capacity`: of the ready replicas. `answers`: the share that no other fault fails."""
+        # Requests to a cluster that is down reach no pod.
+        load = load if answers else 0.0
+        carried = min(1.0, capacity * self.useful_share(place) / load) if load else 1.0
+        failing = 1 - carried * answers if load else 0.0
+        # If half of the attempts fail, two retries make 1 + 1/2 + 1/4 attempts for each request.
+        self._attempts[place] = sum(failing**retry for retry in range(self._retries + 1))
+        if self._pods is not None:
+            self._pods.pass_second(place, load=load * self._attempts[place], capacity=capacity)
 
 
 def following_share(

@@ -39,6 +39,8 @@ class RequestFaults:
         """By application and cluster: the clients that go there, as replicas at their usual load. Empty unless probes feel load."""
         self.failed_at: dict[tuple[str, str], float] = {}
         """By cluster and application: when such a fault, or overload, was last seen to fail requests."""
+        self.overloaded_since: dict[tuple[str, str], float] = {}
+        """By cluster and application: since when requests fail there for lack of replicas."""
 
     def put(self, kind: RequestFault, place: str, application: str, share: float) -> Undo:
         return self._layers.put((kind, place, application), share)

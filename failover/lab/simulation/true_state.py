@@ -76,6 +76,7 @@ class TrueState(PolicyState):
         self.backups: list[StoreDisk] = []
         self.paths = Layers()
         self.behaviour, self.requests = shape.behaviour, RequestFaults(seed)
+        self.strains = {name: shape.behaviour.new_strain() for name in MAIN_WORKLOADS}
         self.dead = Layers()
         self.attribute_overrides = AttributeOverrides()
         self.watchers: list[Callable[[trace.Event], None]] = []
@@ -388,7 +389,8 @@ class TrueState(PolicyState):
             return 1.0
         load = self.requests.load[application].get(cluster)
         ready = self.ready(cluster, MAIN_WORKLOADS[application])
-        share = self.behaviour.headroom * ready / load if load else float(ready > 0)
+        useful = ready * self.strains[application].useful_share(cluster)
+        share = self.behaviour.headroom * useful / load if load else float(useful > 0)
         return round(share, 9) if share < 1.0 else 1.0
 
     def _arriving_share(self, cluster: str) -> float:

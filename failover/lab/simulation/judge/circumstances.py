@@ -57,7 +57,8 @@ class ReferenceMeter:
         if self._known is None or self._known[0] != key:
             self._known = key, self._read(places, demands, writer)
         if self._operator is None:
-            self._operator = ReferenceOperator(self._known[1], {one: world.ttl_s(one) for one in places})
+            ttl_s = {application: world.ttl_s(application) for application in places}
+            self._operator = ReferenceOperator(self._known[1], ttl_s, world.behaviour)
         losses = [*self._unseen, *self._lost_replicas()]
         self._unseen = [one for one in losses if not self._shows_loss(*one[1:])]
         for loss in losses:

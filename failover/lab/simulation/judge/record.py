@@ -4,9 +4,11 @@
 was at risk, or operators were misled.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
+
+from failover.lab.simulation.load_effects import Strain
 
 NO_ADDRESS, FOREIGN = "(no address)", "(foreign address)"
 """Pseudo cluster names for a DNS name that has no answer, or points outside the fleet. Clients of an outside address count as
@@ -55,6 +57,46 @@ def failures_of(shares: Mapping[str, float], endpoints: Mapping[str, ServedPlace
     return Failures(dead, errors, overload, no_writer)
 
 
+def strained(
+    strain: Strain, shares: Mapping[str, float], endpoints: Mapping[str, ServedPlace]
+) -> dict[str, ServedPlace]:
+    """Lets a second pass in a copy of the fleet, and returns its endpoints with the capacity that collapses and retries leave."""
+    after = {}
+    for name, endpoint in endpoints.items():
+        strain.pass_second(
+            name, load=shares.get(name, 0.0), capacity=endpoint.carries, answers=endpoint.answers
+        )
+        after[name] = endpoint._replace(carries=endpoint.carries * strain.useful_share(name))
+    return after
+
+
+class Traffic(NamedTuple):
+    """One application in the fleet or in a copy of it: each cluster's share of the clients, and how it serves them."""
+
+    clients: Mapping[str, float]
+    endpoints: Mapping[str, ServedPlace]
+
+    def failing_in(self, clusters: Collection[str]) -> float:
+        """The share of all requests that fail in these clusters."""
+        theirs = {name: share for name, share in self.clients.items() if name in clusters}
+        return sum(failures_of(theirs, self.endpoints))
+
+    @property
+    def failing(self) -> float:
+        return self.failing_in(self.clients)
+
+
+class Unavoidable(NamedTuple):
+    """Shares of an application's requests that fail because of the controller, although it has made no mistake.
+
+    * `shedding`: for lack of replicas that the policy sheds, and that the more important application needs.
+    * `second_fault`: moved clients meet a new fault, which cannot have been detected and answered yet.
+    """
+
+    shedding: float = 0.0
+    second_fault: float = 0.0
+
+
 class Mandate(NamedTuple):
     """Automation's permissions for one application. By default it has none.
 
@@ -82,6 +124,7 @@ class Second(NamedTuple):
     * `mandates`: by application, what automation may do; None if it was not measured.
     * `stranded`: by application, the share of the clients that go to a cluster which automation may leave.
     * `shed_needlessly`: by application, the share that fails for lack of shed replicas which no other application needs.
+    * `unavoidable`: by application, the harm that is no mistake of the controller.
     * `leader_known`: whether a running controller believes that there is a leader, as a standby does for seconds after a crash.
     * `outage_suspected`: whether the metrics show a failing application, or a region that cannot be judged.
     """
@@ -98,6 +141,7 @@ class Second(NamedTuple):
     mandates: Mapping[str, Mandate] | None = None
     stranded: Mapping[str, float] | None = None
     shed_needlessly: Mapping[str, float] | None = None
+    unavoidable: Mapping[str, Unavoidable] | None = None
     leader_known: bool = False
     outage_suspected: bool = False
 

@@ -9,10 +9,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import NamedTuple
 
+from failover.lab.simulation.behaviour import PLAIN_BEHAVIOUR, Behaviour
 from failover.lab.simulation.lost_requests import Resolvers
 from failover.model.members import Routing
 
-from .record import FOREIGN, NO_ADDRESS, ServedPlace, failures_of
+from .record import FOREIGN, NO_ADDRESS, ServedPlace, failures_of, strained
 
 REACTION_S = 15
 KEEPS_SPARES_S = 120
@@ -93,7 +94,10 @@ class CopiedApplication:
 class ReferenceOperator:
     """Call `pass_second` each second. To save CPU, it decides only in seconds in which something has changed or is due."""
 
-    def __init__(self, first: Circumstances, ttl_s: Mapping[str, int]) -> None:
+    def __init__(
+        self, first: Circumstances, ttl_s: Mapping[str, int], behaviour: Behaviour = PLAIN_BEHAVIOUR
+    ) -> None:
+        self._strains = {name: behaviour.new_strain() for name in first.applications}
         self._copies = {name: CopiedApplication(one, ttl_s[name]) for name, one in first.applications.items()}
         self._lately = deque([first], maxlen=REACTION_S + 1)
         self._facts, self._now, self._due = first, 0, {0}
@@ -234,7 +238,8 @@ class ReferenceOperator:
             if not withheld.isdisjoint(given):
                 others = {one: 1.0 for one in facts.places if one not in withheld}
                 given = _scaled({one: given[one] for one in given if one not in withheld} or others or given)
-        return sum(failures_of(copy.resolvers.ask(given), copy.served))
+        clients = copy.resolvers.ask(given)
+        return sum(failures_of(clients, strained(self._strains[name], clients, copy.served)))
 
 
 def _scaled(weights: AnswerShares, total: float = 1.0) -> dict[str, float]:

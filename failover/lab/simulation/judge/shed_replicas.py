@@ -12,24 +12,41 @@ from failover.lab.simulation.true_state import TrueState
 from failover.model.ids import ClusterName
 
 from . import truth
-from .record import ServedPlace, failures_of
+from .record import ServedPlace, Traffic, failures_of
 from .untouched import UntouchedTwin
 
 BORROWER, LENDER = "shop", "ledger"
 
 
 class ShedReplicas:
-    """Call `note_shed` for each scale-down that may be shedding, and `needless_share` each second."""
+    """Call `note_shed` for each scale-down that may be shedding, and `needless_share` and `shed_share` each second."""
 
     def __init__(self, world: TrueState, twin: UntouchedTwin) -> None:
         self._world, self._twin = world, twin
         self._before_shedding: dict[ClusterName, int] = {}
         """The lender's replicas in each cluster that has yet to get them back."""
+        self._lacking: dict[ClusterName, int] = {}
+        """The same, until those replicas are ready again."""
 
     def note_shed(self, event: trace.Applied) -> None:
         if event.workload != str(MAIN_WORKLOADS[LENDER]) or not isinstance(event.seen, int):
             return
         self._before_shedding.setdefault(ClusterName(event.target), event.seen)
+        self._lacking.setdefault(ClusterName(event.target), event.seen)
+
+    def shed_share(self, lender: Traffic, demand: float) -> float:
+        """The share of the lender's requests that would not fail if no replica had been shed."""
+        world, ref = self._world, MAIN_WORKLOADS[LENDER]
+        unshed = dict(lender.endpoints)
+        for name, before in list(self._lacking.items()):
+            if name not in self._before_shedding and truth.ready_of(world, name, ref) >= world.wanted(
+                name, ref
+            ):
+                del self._lacking[name]
+                continue
+            carries = truth.carried_by(world, min(before, self._twin.ready(name, ref)), demand)
+            unshed[name] = unshed[name]._replace(carries=max(carries, unshed[name].carries))
+        return lender.failing - Traffic(lender.clients, unshed).failing
 
     def needless_share(
         self,

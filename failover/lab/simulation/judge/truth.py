@@ -112,6 +112,11 @@ def is_up(world: TrueState, name: ClusterName, application: str) -> bool:
     )
 
 
+def answered_share(world: TrueState, name: ClusterName, application: str) -> float:
+    """The share of the application's requests that succeed in this cluster, given enough replicas."""
+    return 1.0 - world.failing_share(name, application) if is_up(world, name, application) else 0.0
+
+
 def awaits_redeploy(world: TrueState) -> bool:
     """Whether a workload that a fault has deleted is still missing, or has none of its replicas ready yet."""
     return any(
@@ -132,9 +137,9 @@ def endpoints_of(world: TrueState, application: str, demand: float) -> dict[str,
     parts = world.parts if ref in world.parts else ()
     writing = _clusters_that_write(world, application)
     for name in world.clusters:
-        answers = 1.0 - world.failing_share(name, application) if is_up(world, name, application) else 0.0
         ready = ready_of(world, name, ref) if all(ready_of(world, name, part) for part in parts) else 0
-        found[name] = ServedPlace(answers, carried_by(world, ready, demand), name in writing)
+        carries = carried_by(world, ready, demand) * world.strains[application].useful_share(name)
+        found[name] = ServedPlace(answered_share(world, name, application), carries, name in writing)
     return found
 
 

@@ -20,7 +20,7 @@ from failover.model.ids import ClusterName
 from failover.model.policy import WorkloadRef
 
 from . import truth
-from .record import NO_ADDRESS, ServedPlace, failures_of
+from .record import NO_ADDRESS, ServedPlace, Traffic, strained
 
 
 class UntouchedTwin:
@@ -30,6 +30,7 @@ class UntouchedTwin:
         self._world = world
         self._clusters = {name: self._copy_of(cluster) for name, cluster in world.clusters.items()}
         self._resolvers = {name: Resolvers[str](world.ttl_s(name)) for name in MAIN_WORKLOADS}
+        self._strains = {name: world.behaviour.new_strain() for name in MAIN_WORKLOADS}
         self._removed_from_dns = {name: set[str]() for name in MAIN_WORKLOADS}
         self._reduced_by_hand: set[tuple[ClusterName, WorkloadRef]] = set()
 
@@ -52,8 +53,8 @@ class UntouchedTwin:
             published_after = truth.shares_of(self._world, application, [after])
             removed |= published_before.keys() - published_after.keys()
 
-    def measure(self, application: str, endpoints: Mapping[str, ServedPlace], demand: float) -> float:
-        """The share of the application's requests that fail in the copy. `endpoints` and `demand` are the fleet's."""
+    def measure(self, application: str, endpoints: Mapping[str, ServedPlace], demand: float) -> Traffic:
+        """The application's traffic in the copy. `endpoints` and `demand` are the fleet's."""
         world, ref = self._world, MAIN_WORKLOADS[application]
         parts = world.parts if ref in world.parts else ()
         places: dict[str, ServedPlace] = {}
@@ -66,7 +67,7 @@ class UntouchedTwin:
                 writes=self._reaches_writer(application),
             )
         clients = self._resolvers[application].ask(self._dns_answer(application, places))
-        return sum(failures_of(clients, places))
+        return Traffic(clients, strained(self._strains[application], clients, places))
 
     def ready(self, name: ClusterName, ref: WorkloadRef) -> int:
         """The copy's ready replicas. After a person has deleted or scaled down the workload, they are the fleet's."""

@@ -36,9 +36,12 @@ from .record import (
     PageableFault,
     Second,
     ServedPlace,
+    Traffic,
+    Unavoidable,
     failures_of,
 )
 from .rules import DETECTION_S, SECONDS_LATE_S, wrong_ending
+from .second_faults import SecondFaults
 from .shed_replicas import LENDER, ShedReplicas
 from .untouched import UntouchedTwin
 
@@ -111,6 +114,7 @@ class Witness:
         self._first: JudgedFleet | None = None
         self._twin: UntouchedTwin | None = None
         self._shed: ShedReplicas | None = None
+        self._second_faults = {name: SecondFaults(ttl_s) for name, ttl_s in self.record.ttl_s.items()}
         self._mandates = MandateReader(world)
         self._rebalanced = False
         self._moved_for_balance: set[str] = set()
@@ -187,17 +191,26 @@ class Witness:
         if self._twin is None or self._shed is None:
             return second
         mandates = self._mandates.read(self._endpoints, has_leader=second.word is not None)
-        untouched, stranded = {}, {}
+        needless = self._shed.needless_share(clients, self._endpoints, demands)
+        untouched, stranded, unavoidable = {}, {}, {}
         for name, endpoints in self._endpoints.items():
-            untouched[name] = self._twin.measure(name, endpoints, demands[name])
+            in_fleet = Traffic(clients[name], endpoints)
+            in_twin = self._twin.measure(name, endpoints, demands[name])
+            untouched[name] = in_twin.failing
             stranded[name] = sum(
                 share for cluster, share in clients[name].items() if cluster in mandates[name].leaves
+            )
+            shed = self._shed.shed_share(in_fleet, demands[name]) - needless if name == LENDER else 0.0
+            unavoidable[name] = Unavoidable(
+                shedding=max(0.0, shed),
+                second_fault=self._second_faults[name].undetectable_share(second.at, in_fleet, in_twin),
             )
         return second._replace(
             untouched=untouched,
             mandates=mandates,
             stranded=stranded,
-            shed_needlessly={LENDER: self._shed.needless_share(clients, self._endpoints, demands)},
+            shed_needlessly={LENDER: needless},
+            unavoidable=unavoidable,
         )
 
     def see(self, event: trace.Event) -> None:
