@@ -309,7 +309,8 @@ class SuspensionsEnd(AddressOracle):
             cluster, application, 0.0
         )
         ref = MAIN_WORKLOADS[application]
-        was_scaled_down = world.wanted(cluster, ref) < world.initial_replicas(cluster, ref)
+        by_person = world.clusters[cluster].last_scaled_by(ref) == "kubectl"
+        was_scaled_down = by_person and world.wanted(cluster, ref) < world.initial_replicas(cluster, ref)
         return (
             bool(listed and serves)
             and not was_scaled_down  # it may not carry its share

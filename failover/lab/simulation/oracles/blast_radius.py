@@ -369,12 +369,9 @@ class AddBeforeRemove(Oracle):
             else:
                 known = self._recently_ready(cluster, ref)
             ready += min(known, count)
-        if (
-            step.patience_s
-            and ready
-            and any(self._cannot_start(cluster, ref) for cluster, ref, _ in step.targets)
-        ):
-            return  # no patience would bring the rest, so `onShortage` decides now
+        stuck = sum(self._cannot_start(cluster, ref, count) for cluster, ref, count in step.targets)
+        if step.patience_s and ready and wanted - stuck < (step.enough or wanted):
+            return  # no patience would bring enough, so `onShortage` decides now
         self.must(
             ready >= min(step.enough or wanted, wanted - silent),
             event.at,
@@ -382,10 +379,13 @@ class AddBeforeRemove(Oracle):
             f"replicas ready; {step.enough or wanted} are needed",
         )
 
-    def _cannot_start(self, name: ClusterName, ref: WorkloadRef) -> bool:
+    def _cannot_start(self, name: ClusterName, ref: WorkloadRef, count: int) -> int:
+        """How many of these `count` replicas will not become ready."""
         cluster = self.world.clusters[name]
         workload = cluster.workloads.get(ref)
-        return workload is not None and (cluster.faults.never_ready or workload.placed < workload.wanted)
+        if workload is None:
+            return 0
+        return max(0, count - (workload.ready if cluster.faults.never_ready else workload.placed))
 
     def _is_silent(self, name: ClusterName, at: float) -> bool:
         """True if the cluster's API server has not answered any controller within the evidence limit."""

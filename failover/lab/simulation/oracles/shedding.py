@@ -27,6 +27,8 @@ ASSUMED_UTILISATION = 2 / 3
 HOUR_S = 3600.0
 MEASURED_S = 120.0
 """A failure may be part of the controller's measurements for this long."""
+MEASURING_S = 30.0
+"""After this long, the checks have measured an overload."""
 
 
 def _shares_now(world: SimulatedWorld) -> dict[str, float]:
@@ -135,6 +137,10 @@ class ShedsForTheEarlier(Oracle):
             for part in other.plan.applications
         )
 
+    def _overload_was_measured(self, cluster: ClusterName, at: float) -> bool:
+        since = self.world.requests.overloaded_since.get((cluster, "shop"), at)
+        return at - max(since, self.jumped_at) >= MEASURING_S
+
     def _check_plan(self, run: TrackedRun, at: float) -> None:
         """Where the plan leaves `shop` too few replicas for its clients, `ledger` may keep at most one replica."""
         shop = self.world.policy.applications[0]
@@ -174,9 +180,14 @@ class ShedsForTheEarlier(Oracle):
                 (row.cluster, API), cluster.workloads[API].wanted if API in cluster.workloads else 0
             )
             needed = _replicas_for(self.world, shares.get(row.cluster, 0.0), demand)
+            is_excused = have_moved
+            if self._overload_was_measured(row.cluster, at):
+                # From then on, the true headroom counts, whatever the policy states or the controller assumes.
+                needed = ceil(round(shares.get(row.cluster, 0.0) * demand / self.world.behaviour.headroom, 6))
+                is_excused = False
             # The name of `ledger` must not lead to an empty cluster.
             self.must(
-                not part.unplaced or row.after >= needed or have_moved or kept <= 1,
+                not part.unplaced or row.after >= needed or is_excused or kept <= 1,
                 at,
                 f"run {run.id} finds no capacity for {part.unplaced} replicas of {shop.name}, although it could scale down "
                 f"the {kept} replicas of the lower-priority workload {API} in cluster {row.cluster}",
