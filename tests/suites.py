@@ -220,6 +220,7 @@ SLOWEST = (
     "simulation/test_requests_by_name.py",
     "simulation/test_saved_and_harmed.py",
     "simulation/test_seeds.py",
+    "simulation/test_status_changes_nothing.py",
     "simulation/test_team_steps.py::test_a_leader_that_dies",
     "store/test_full_disk_under_a_controller.py",
     "switches/test_commands.py",

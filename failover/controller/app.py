@@ -34,6 +34,7 @@ from failover.controller.runs.runner import Runner
 from failover.controller.schedule.calendar import Calendar
 from failover.controller.state.caller import Caller
 from failover.controller.state.context import Context
+from failover.controller.state.facts import FactFinder
 from failover.controller.state.looks import Looks
 from failover.controller.state.observation_queue import Inbox
 from failover.controller.state.starting import is_idle_standby
@@ -143,7 +144,8 @@ class Controller:
         self._obstacles = ObstacleWatch(context)
         self._overwritten, self._drift = OverwrittenScaleWatch(context), DriftWatch(context)
         self._blindness, self._objects = MonitoringGapWatch(context), ObjectWatch(context)
-        self._comparison, self._unserved, self._outlook = DriftRows(context), Unserved(), LossOutlook(context)
+        self.facts = FactFinder(context, self.pace.facts_every_s)
+        self._drift_rows, self._unserved, self._outlook = DriftRows(context), Unserved(), LossOutlook(context)
         self._volume_rows = VolumeRows(context)
         self._history_rows = HistoryRows()
         self._looks = Looks(context, self.pace.notes_every_s)
@@ -347,7 +349,7 @@ class Controller:
     # -- one turn ------------------------------------------------------------------------------------------------------
 
     async def tick(self) -> None:
-        """Run one iteration: collect observations, reach verdicts, decide, advance runs and publish the status."""
+        """Run one iteration: collect observations, reach verdicts, decide, advance runs, take the facts and publish the status."""
         context = self.context
         try:
             await context.note_jump()
@@ -403,6 +405,8 @@ class Controller:
         except (StoreError, Conflict) as error:
             self.context.note_store_error(error)
         hurried = self.decider.dns_comes_first
+        if not hurried:
+            self.facts.keep_up()
         self.persistence.save(now, only_urgent=hurried)
         if not self.alone and not hurried:
             self.conditions.check()
@@ -481,7 +485,8 @@ class Controller:
             self.in_force.follow_duties()
         found = build_status(
             self.context,
-            self._comparison,
+            self.facts.current(),
+            self._drift_rows,
             self._unserved,
             self.service,
             self._history_rows,

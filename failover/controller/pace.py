@@ -16,6 +16,8 @@ class Pace:
     reconsider_s: float = 1.0
     status_every_s: float = 1.0
     save_every_s: float = 5.0
+    facts_every_s: float = 1.0
+    """The longest time without new facts. A changed verdict, check, inventory, zone or run brings them sooner."""
     conditions_every_s: float = 2.0
     """The longest time without a check of the conditions."""
     manifests_every_s: float = 1.0

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from failover.controller.schedule.calendar import REPEAT_S
-from failover.controller.status.published import published_clusters
+from failover.controller.state.published import published_clusters
 from failover.lab.fakes.store import StoreDisk
 from failover.lab.virtual import run_virtual
 from failover.model.ids import DomainKind

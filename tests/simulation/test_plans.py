@@ -20,7 +20,7 @@ def test_the_same_code_gives_the_same_record(tmp_path) -> None:
     [
         ("changes-dns-before-the-promotion", 7_000_001, {"plan"}),
         ("accepts-loss-unasked", 6_000_001, {"status", "condition"}),
-        ("pages-for-consequences", 5, {"page"}),
+        ("pages-for-notices", 5, {"page"}),
     ],
 )
 def test_a_mutant_differs_from_the_record(name, seed, kinds) -> None:

@@ -46,7 +46,14 @@ def virtual_pace(timing: Timing) -> Pace:
     stores the status after a command that changes something, and every 15 s; only then does it read what other processes stored.
     """
     tick_s = min(1.0, timing.interval_s / 4)
-    return replace(Pace(), tick_s=tick_s, status_every_s=15.0, conditions_every_s=15.0, meters_its_loop=False)
+    return replace(
+        Pace(),
+        tick_s=tick_s,
+        status_every_s=15.0,
+        facts_every_s=15.0,
+        conditions_every_s=15.0,
+        meters_its_loop=False,
+    )
 
 
 @dataclass(slots=True)

@@ -9,8 +9,8 @@ from itertools import islice
 
 from failover.controller.state.context import Context
 from failover.controller.state.new_names import overdue_hosts
+from failover.controller.state.published import published_clusters
 from failover.controller.state.stopped import stops_or_starts, volume_downtime
-from failover.controller.status.published import published_clusters
 from failover.model.checks import CheckScope
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.inventory import WorkloadState

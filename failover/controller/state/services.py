@@ -19,7 +19,25 @@ from failover.model.ids import ApplicationName, ClusterName, Subject
 from failover.model.policy import Application, OnShortage, Policy, TrafficOrder
 from failover.model.service import ApplicationHealth, ApplicationPlace, ServiceHealth, ServiceState
 from failover.model.time import Now
+from failover.model.values import value_type
 from failover.model.verdict import Judgement, Verdict
+
+
+@value_type
+class PlaceFacts:
+    """The DNS and replicas of one application in one cluster, as far as they bear on its health.
+
+    * `cached`: it has left DNS, but caches may still lead there.
+    * `empty`: it is in DNS without a ready replica.
+    * `shortage`: the ready and the needed replicas, if too few are ready.
+    """
+
+    cached: bool = False
+    empty: bool = False
+    shortage: tuple[int, int] | None = None
+
+
+IN_ORDER = PlaceFacts()
 
 
 class Collectors(Protocol):
@@ -48,8 +66,7 @@ class Services:
         self._alike_mono: dict[ApplicationName, float] = {}
         self._adaptive_in: tuple[Policy | None, frozenset[ApplicationName]] = (None, frozenset())
         self._advanced_at = -inf
-        self._empty: Collection[ApplicationPlace] = ()
-        self._shortages: Mapping[ApplicationPlace, tuple[int, int]] = {}
+        self._places: Mapping[ApplicationPlace, PlaceFacts] = {}
 
     def of(
         self, application: ApplicationName, cluster: ClusterName, own: CheckFinding | None = None
@@ -118,26 +135,30 @@ class Services:
 
     def _expected(self, name: ApplicationName, clusters: Iterable[ClusterName]) -> list[ClusterName]:
         serving = self._from.checks.duty(name).serving
-        return sorted([one for one in clusters if one in serving or (name, one) in self._empty])
+        return sorted(
+            [one for one in clusters if one in serving or self._places.get((name, one), IN_ORDER).empty]
+        )
 
     def advance(
         self,
         published: Mapping[ApplicationName, Collection[ClusterName]],
-        empty: Collection[ApplicationPlace],
-        shortages: Mapping[ApplicationPlace, tuple[int, int]],
-        cached: Collection[ApplicationPlace],
+        places: Mapping[ApplicationPlace, PlaceFacts],
     ) -> dict[ApplicationName, ApplicationHealth]:
         """Takes the latest comparison of DNS and replicas, updates onsets and clocks, and returns the values for the status.
 
-        `cached`: the places to which DNS caches may still lead. Only these values count them, since no run can move those clients.
+        Only these values count the places that are `cached`, since no run can move those clients. It replaces every attribute
+        that it changes, so it may be called on a shallow copy.
         """
         applications, now = self._from.policy.applications, self._from.now().mono
         self._published = {one.name: published[one.name] for one in applications if one.dns}
-        self._empty, self._shortages = empty, shortages
+        self._places = places
+        cached = {place for place, facts in places.items() if facts.cached}
         self._bridge_stall(now)
         found = {one.name: self._assess(one, now, cached) for one in applications}
         self._onsets = {name: onsets for name, (_, onsets) in found.items() if onsets}
-        self._alike_mono |= {name: now for name, (health, _) in found.items() if health.everywhere}
+        self._alike_mono = self._alike_mono | {
+            name: now for name, (health, _) in found.items() if health.everywhere
+        }
         self.clocks = {
             name: clock
             for name, (health, onsets) in found.items()
@@ -161,7 +182,7 @@ class Services:
     def resume(self, application: ApplicationName, since: float, due_at: float, *, rang: bool) -> None:
         """Takes over a clock from the last leader."""
         own, now = self.clocks.get(application), self._from.now().mono
-        self.clocks[application] = resumed(own, since, due_at, now, rang=rang)
+        self.clocks = self.clocks | {application: resumed(own, since, due_at, now, rang=rang)}
 
     def inherit(self, application: ApplicationName, cluster: ClusterName, onset: Onset) -> None:
         """Takes over an onset from the last leader."""
@@ -224,8 +245,8 @@ class Services:
                 traffic=None if is_down_as_planned else self._from.traffic.finding(name, cluster),
                 cached=(name, cluster) in cached,
                 own=own,
-                empty=(name, cluster) in self._empty,
-                shortage=self._shortages.get((name, cluster)),
+                empty=self._places.get((name, cluster), IN_ORDER).empty,
+                shortage=self._places.get((name, cluster), IN_ORDER).shortage,
                 flapping=judgement.intermittent_at(cluster) or flapping.get(cluster),
                 rule=self._rule(name, cluster, alike_mono, now) if adaptive else None,
                 passing_since_mono=self._passing_since(name, cluster, now) if adaptive else None,

@@ -13,10 +13,11 @@ from typing import Any
 import msgspec
 
 from failover.controller.state.context import Context
+from failover.controller.state.facts import Facts
 from failover.controller.state.new_names import is_unpublished
 from failover.controller.state.observed import ObservedFleet
 from failover.controller.state.starting import is_first_deploy, starting_clusters
-from failover.controller.state.stopped import volume_downtime
+from failover.controller.state.stopped import stops_or_starts, volume_downtime
 from failover.controller.status.addresses import dead_address_rows
 from failover.controller.status.cron_jobs import stranded_cron_jobs
 from failover.controller.status.drift_rows import DriftRows, move_rows, unlisted_rows, with_lacking_replicas
@@ -25,7 +26,6 @@ from failover.controller.status.not_returned import not_returned
 from failover.controller.status.obstacles import obstacle_rows
 from failover.controller.status.placement import survives_row
 from failover.controller.status.prepared import preparation_rows, starting_standbys, without_prepared
-from failover.controller.status.published import cached_places, published_clusters, used_again
 from failover.controller.status.records import record_row
 from failover.controller.status.run_rows import recent_runs
 from failover.controller.status.service import ServiceRows
@@ -85,7 +85,8 @@ class Moves:
 
 def build_status(
     context: Context,
-    comparison: DriftRows,
+    facts: Facts,
+    drift: DriftRows,
     unserved: Unserved,
     service: ServiceRows,
     kept: HistoryRows,
@@ -102,16 +103,11 @@ def build_status(
     now, policy, judgement, observed = context.now(), context.policy, context.judgement, context.observed
     people, history, pending = context.operator_state, context.history, find_pending_changes(context)
     runs, held = history.runs, context.blocked_reasons()
-    desired, differences = comparison.rows()
+    desired, differences = drift.rows(facts.comparison)
     unserved_since = unserved.since(judgement, now)
-    published = published_clusters(
-        policy, history.written, observed.zones, history.written_before(context.started_at)
-    )
-    in_use = used_again(history, published)
+    published, in_use = facts.published, facts.used_again
     moves = _moves(context, history.away - in_use, now)
-    cached = cached_places(policy, runs, now.wall)
-    values = context.services.advance(published, comparison.empty_places(), comparison.shortages(), cached)
-    failing = {name for name, one in values.items() if one.fails_for(ServiceReader.PLAN)}
+    failing = {name for name, health in facts.health.items() if health.fails_for(ServiceReader.PLAN)}
     status: rows.Status = {
         "schema": STATUS_SCHEMA,
         "at": to_plain(now.wall),
@@ -130,9 +126,7 @@ def build_status(
         "notices": context.notices.recent(now),
         "recommendations": [_recommendation(plan, names) for plan, names in recommendations],
         "clusters": _cluster_rows(context, moves, published, unserved_since, now),
-        "applications": _application_rows(
-            context, comparison, kept, desired, differences, moves, published, pending, now
-        ),
+        "applications": _application_rows(context, facts, kept, desired, differences, moves, pending, now),
         "differences": differences,
         "unlisted": unlisted_rows(context),
         "moves": move_rows(context, in_use),
@@ -154,7 +148,7 @@ def build_status(
         status["steps"] = steps
     if obstacles := obstacle_rows(context, status):
         status["obstacles"] = obstacles
-    service.add_to(status, values)
+    service.add_to(status, facts)
     add_suspensions(context, status)
     observed.zone_health.refusals.drop_ended_needs(status)
     return status
@@ -386,17 +380,16 @@ def _duplicate_replicas(
 
 def _application_rows(
     context: Context,
-    comparison: DriftRows,
+    facts: Facts,
     kept: HistoryRows,
     desired: Mapping[ApplicationName, rows.DesiredRow],
     differences: Sequence[rows.DifferenceRow],
     moves: Moves,
-    published: Mapping[ApplicationName, frozenset[ClusterName]],
     pending: Sequence[PendingClusterChanges],
     now: Now,
 ) -> list[rows.ApplicationRow]:
     """Returns a row for each application."""
-    judgement, observed = context.judgement, context.observed
+    judgement, observed, published = context.judgement, context.observed, facts.published
     placements = kept.placements(context.history, dict(context.windows()))
     incomplete = {one["application"]: one["sentence"] for one in differences if one["code"] == "torn"}
     single_writers = observed.single_by_volume()
@@ -409,7 +402,7 @@ def _application_rows(
             "torn": incomplete.get(item.name, ""),
             "intended": desired.get(item.name),
             "adaptive": why_not_adaptive(item, single_writers) is None,
-            "stopped": comparison.is_stopped(item),
+            "stopped": facts.comparison.desired[item.name].stopped or stops_or_starts(context, item),
             "moves_volumes": bool(downtimes[item.name]),
             "downtime": downtimes[item.name],
             "unpublished": is_unpublished(context, item),

@@ -3,12 +3,13 @@
 from collections.abc import Mapping
 
 from failover.controller.state.context import Context
+from failover.controller.state.facts import Facts
 from failover.controller.status.start_time import StableStartTime
 from failover.health.checks.series import PAGE_AFTER_S
 from failover.health.service.merge import trusting_checks
 from failover.health.service.onset import inherited
 from failover.model.ids import ApplicationName, ClusterName
-from failover.model.service import ApplicationHealth, FailureCause, ServiceHealth, ServiceState
+from failover.model.service import FailureCause, ServiceHealth, ServiceState
 from failover.model.time import Now
 from failover.status.document import FailureRow, PlaceRow, Status
 from failover.status.times import seconds_of
@@ -52,8 +53,8 @@ class ServiceRows:
                     if "incidents" not in stored and not moved:
                         services.resume(name, since, since + PAGE_AFTER_S, rang=one["lasting"])
 
-    def add_to(self, status: Status, values: Mapping[ApplicationName, ApplicationHealth]) -> None:
-        now, clocks = self._context.now(), self._context.services.clocks
+    def add_to(self, status: Status, facts: Facts) -> None:
+        now, values, clocks = self._context.now(), facts.health, facts.clocks
         onsets = (one.since_mono for health in values.values() for one in health.places.values())
         self._starts = {
             mono: self._starts.get(mono) or StableStartTime(Now(wall=now.wall_of(mono), mono=mono))

@@ -43,6 +43,7 @@ async def evaluate_in_time(world: SimulatedWorld) -> None:
                 elif one.code == "clients-fail":
                     is_due |= PAGE_AFTER_S <= age_s < PAGE_AFTER_S + PRODUCTION_INTERVAL_S
             if is_due:
+                process.controller.facts.take()
                 watch.fresh_status()
 
 

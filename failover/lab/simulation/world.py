@@ -45,6 +45,7 @@ PACE = Pace(
     reconsider_s=2.0,
     status_every_s=60.0,
     save_every_s=20.0,
+    facts_every_s=15.0,
     conditions_every_s=15.0,
     manifests_every_s=5.0,
     notes_every_s=1.0,

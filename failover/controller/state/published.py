@@ -1,4 +1,4 @@
-"""Determines, for `status`, the `published` clusters of each application: those to which its DNS names point."""
+"""Determines the `published` clusters of each application: those to which its DNS names point."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
