@@ -9,7 +9,7 @@ from failover.lab.simulation.fault_schedule import ScheduledFault
 from failover.lab.simulation.fleet import AUTOSCALED, HOT_SEEDS, SHAPES, shape_of
 from failover.lab.simulation.judge.record import ServedPlace, Traffic
 from failover.lab.simulation.judge.second_faults import SecondFaults
-from failover.lab.simulation.load_effects import COLLAPSE_S, RECOVERY_S, Strain
+from failover.lab.simulation.load_effects import COLLAPSE_S, RECOVERY_S, RETRIES_FOR_S, Strain
 from failover.lab.simulation.player import play
 
 LOSS = ScheduledFault(number=0, fault="cluster-killed", at=45.0, seconds=120.0)
@@ -40,6 +40,16 @@ def test_retries_take_capacity_only_while_requests_fail() -> None:
     strain.pass_second("north", load=2, capacity=4, answers=0.5)
     assert strain.useful_share("north") == pytest.approx(1 / 1.75)
     strain.pass_second("north", load=2, capacity=4, answers=1)
+    assert strain.useful_share("north") == 1
+
+
+def test_retries_prolong_a_collapse_until_clients_give_them_up() -> None:
+    strain = Strain(collapses=True, retries=2)
+    for load in [5] * COLLAPSE_S + [3] * (RETRIES_FOR_S - 1):
+        strain.pass_second("north", load=load, capacity=4, answers=1)
+    assert strain.useful_share("north") == 0
+    for _ in range(RECOVERY_S + 2):
+        strain.pass_second("north", load=3, capacity=4, answers=1)
     assert strain.useful_share("north") == 1
 
 

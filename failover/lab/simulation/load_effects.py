@@ -10,6 +10,10 @@ COLLAPSE_S = 5
 """Pods shed an overload for this long. Then their queues are full."""
 RECOVERY_S = 30
 """Collapsed pods answer again after this long without overload."""
+RETRIES_FOR_S = 120
+"""In a seed, clients stop retrying where nothing has answered for this long. Else no change of DNS or replicas could end a
+collapse in a full fleet.
+"""
 
 
 class CollapsingPods:
@@ -35,6 +39,7 @@ class Strain:
         self._pods = CollapsingPods() if collapses else None
         self._retries = retries
         self._attempts: dict[str, float] = {}
+        self._silent_s = Counter[str]()
 
     def useful_share(self, place: str) -> float:
         """The part of the place's capacity that is left for first attempts."""
@@ -48,8 +53,10 @@ class Strain:
         load = load if answers else 0.0
         carried = min(1.0, capacity * self.useful_share(place) / load) if load else 1.0
         failing = 1 - carried * answers if load else 0.0
+        self._silent_s[place] = self._silent_s[place] + 1 if failing == 1 else 0
+        retries = self._retries if self._silent_s[place] < RETRIES_FOR_S else 0
         # If half of the attempts fail, two retries make 1 + 1/2 + 1/4 attempts for each request.
-        self._attempts[place] = sum(failing**retry for retry in range(self._retries + 1))
+        self._attempts[place] = sum(failing**retry for retry in range(retries + 1))
         if self._pods is not None:
             self._pods.pass_second(place, load=load * self._attempts[place], capacity=capacity)
 
