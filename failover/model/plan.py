@@ -16,6 +16,7 @@ from failover.model.codec import canonical_json, digest, later
 from failover.model.database_steps import DatabaseMove
 from failover.model.ids import ApplicationName, ClusterName, Domain, RunId, StepId, ZoneName
 from failover.model.objects import ObjectAction, ObjectRef, ObjectSyncStatus, Readiness
+from failover.model.overloads import RiseRule
 from failover.model.policy import Mode, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, RecordSet
@@ -386,8 +387,27 @@ class Plan:
 
     @cached_property
     def prepares(self) -> bool:
-        """Whether the plan pre-scales for a loss that is not yet confirmed."""
-        return self.run_kind is RunKind.PREPARATION and not self.undoes
+        """Whether the plan pre-scales: for a loss that is not yet confirmed, or for requests that fail."""
+        return self.run_kind is RunKind.PREPARATION and not self.removes_prescaled
+
+    @cached_property
+    def removes_prescaled(self) -> bool:
+        """Whether the plan removes pre-scaled replicas, all of them or some."""
+        if self.run_kind is not RunKind.PREPARATION:
+            return False
+        rules = {row.rule for part in self.applications for row in part.placements}
+        return bool(self.undoes) or not rules.isdisjoint((RiseRule.TAKEN_BACK, RiseRule.STEP_DOWN))
+
+    @cached_property
+    def risen_places(self) -> frozenset[tuple[ApplicationName, ClusterName]]:
+        """The places that the plan scales up because requests fail there."""
+        parts = (part for part in self.applications if part.left_out is None)
+        return frozenset(
+            (part.application, row.cluster)
+            for part in parts
+            for row in part.placements
+            if row.rule == RiseRule.RISE
+        )
 
     @cached_property
     def reverts(self) -> frozenset[tuple[RunId, ApplicationName]]:

@@ -67,6 +67,7 @@ class ServiceReader(Enum):
     WRITER_MOVE = auto()
     DATABASE_MOVED = auto()
     PRESCALING = auto()
+    RISE = auto()
     REPORT = auto()
     SUSPENSION = auto()
 
@@ -102,6 +103,16 @@ CHECK_CAUSES = INGRESS_CAUSES | {
     FailureCause.WRONG_ANSWER,
 }
 REQUEST_CAUSES = CHECK_CAUSES | {FailureCause.TRAFFIC}
+OVERLOAD_CAUSES = frozenset(
+    {
+        FailureCause.SERVER_ERROR,
+        FailureCause.NO_ANSWER,
+        FailureCause.SLOW,
+        FailureCause.TRAFFIC,
+        FailureCause.APPLICATION_DOWN,
+    }
+)
+"""The ways in which requests fail under an overload. No replica mends a certificate or a missing route."""
 
 NEEDS: Mapping[ServiceReader, EvidenceNeed] = {
     ServiceReader.STATUS: EvidenceNeed(Strength.INFERRED, ALL_CAUSES),
@@ -121,6 +132,7 @@ NEEDS: Mapping[ServiceReader, EvidenceNeed] = {
         Strength.SEEN, CHECK_CAUSES | {FailureCause.APPLICATION_DOWN}, one_pass_clears=True
     ),
     ServiceReader.PRESCALING: EvidenceNeed(Strength.QUORUM, VERDICT_CAUSES),
+    ServiceReader.RISE: EvidenceNeed(Strength.MEASURED, OVERLOAD_CAUSES),
     ServiceReader.REPORT: EvidenceNeed(Strength.MEASURED, REQUEST_CAUSES),
     ServiceReader.SUSPENSION: EvidenceNeed(
         Strength.MEASURED, REQUEST_CAUSES | VERDICT_CAUSES, one_pass_clears=True, suspends=True

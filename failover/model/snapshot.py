@@ -23,6 +23,7 @@ from failover.model.image_history import ImageHistories
 from failover.model.inventory import ClusterInventory, Demand, PermissionProblem
 from failover.model.members import WithheldValues
 from failover.model.objects import ClusterObjects, ObjectRef, OwnedObject, Release
+from failover.model.overloads import FailedCounts
 from failover.model.plan import Plan
 from failover.model.policy import WorkloadRef
 from failover.model.records import OwnedName, RecordSet, ZoneState
@@ -163,6 +164,9 @@ class Snapshot:
         default_factory=dict
     )
     """The replicas that served each workload's clients when the fleet was last in order."""
+    risen: frozenset[ApplicationPlace] = frozenset()
+    """The places whose replicas were raised because requests failed there, and have not been removed since."""
+    failed_counts: FailedCounts = field(default_factory=dict)
     withheld: WithheldValues = field(default_factory=dict)
     reserved: tuple[Reservation, ...] = ()
     """Capacity that unfinished runs will use."""

@@ -9,6 +9,7 @@ LoadRows = Mapping[str, LoadRow]
 SOURCES = {
     "overload": "assumed full, after an overload",
     "requests": "from Prometheus's request rates",
+    "failed-count": "from a replica count with which requests failed",
     "policy": "stated in the policy",
     "autoscaler": "from the autoscalers' CPU readings",
     "assumed": "only assumed",

@@ -22,6 +22,7 @@ def address_situation(context: Context, fleet: FleetView, application: Applicati
     health = {cluster: context.services.of(application.name, cluster) for cluster in clusters}
     outlook = outlook_of(fleet, application, health)
     shares, usual_shares = outlook.shares, outlook.usual_shares
+    rises = {name: rise for name in clusters if (rise := context.rises.get((application.name, name)))}
     places = []
     for cluster in (
         cluster for cluster in outlook.clients.clusters if cluster in context.policy.fleet.region_of
@@ -38,6 +39,7 @@ def address_situation(context: Context, fleet: FleetView, application: Applicati
                 other_version=why_other_version(fleet, application, cluster) if absence else "",
                 suspension=guards.suspensions.get((application.name, cluster)),
                 absence=absence,
+                awaits_rise=cluster in rises and rises[cluster].is_pending,
             )
         )
     return AddressSituation(
@@ -46,7 +48,8 @@ def address_situation(context: Context, fleet: FleetView, application: Applicati
         outlook=outlook,
         ttl_s=outlook.clients.ttl_s,
         now=guards.now,
-        pod_start_s=dict(_pod_start_times(fleet, application)),
+        pod_start_s=dict(pod_start_times(fleet, application)),
+        load_is_high=any(rise.shows_high_load(guards.now.mono) for rise in rises.values()),
         adaptive=not why_not_adaptive(application, guards.single_by_volume),
     )
 
@@ -75,7 +78,7 @@ def _absence(application: Application, cluster: ClusterName, guards: GuardContex
     return replace(last, relapses=relapses_of(application.name, cluster, guards))
 
 
-def _pod_start_times(fleet: FleetView, application: Application) -> Iterator[tuple[WorkloadRef, float]]:
+def pod_start_times(fleet: FleetView, application: Application) -> Iterator[tuple[WorkloadRef, float]]:
     """The quickest cluster counts, because a pod that lost its readiness for a while looks like a slow start."""
     for workload in application.workloads:
         states = (fleet.real_state(cluster, workload.ref) for cluster in application.clusters)

@@ -2,20 +2,21 @@
 
 For every policy, the sources of a call are clusters whose loss is suspected, in which the application is down, or which the DNS
 provider withholds. For an adaptive application they are also dead endpoints, outliers and suspended addresses. If it fails
-partly in its only active cluster, a standby starts for comparison. If it fails under its load, that cluster is scaled up.
+partly in its only active cluster, a standby starts for comparison. Wherever requests fail, `OverloadWatch` may call for a rise.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import Enum, auto
 from math import inf
 
-from failover.controller.decisions.addresses import fleet_as_sent
+from failover.controller.automation.overloads import OverloadWatch
 from failover.controller.state.context import Context
 from failover.health.service.evidence import outage_of
 from failover.health.service.suspension import FOLLOW_S
 from failover.model.guard_settings import AddReplicas
 from failover.model.ids import ApplicationName, ClusterName, RegionName
+from failover.model.overloads import WorkloadPlace
 from failover.model.policy import Application, Mode
 from failover.model.service import (
     NEEDS,
@@ -31,14 +32,10 @@ from failover.model.values import value_type
 from failover.model.verdict import Verdict
 from failover.planner.clients.latest_probes import LatestProbes
 from failover.planner.clients.load_sources import READING_LAG_S
-from failover.planner.moves.scale_up import has_relapsed, overloaded_shares
 
 SCAN_S = 0.2
 SCAN_S_PER_APPLICATION = 0.002
 """The scan of many failing applications is repeated less often, so that it does not delay their failover."""
-
-ESTIMATE_EVERY_S = 2.0
-"""The load is estimated when another cluster begins to fail, and then at this pace: it takes a view of the whole fleet."""
 
 PlaceValues = Mapping[ClusterName, ServiceHealth]
 
@@ -50,7 +47,9 @@ class CallCause(Enum):
     WITHHELD = auto()
     """The sources pass their probes, but fail the DNS provider's health checks."""
     OVERLOAD = auto()
-    """The sources fail under their load, and get the replicas themselves."""
+    """Requests fail in the sources, which get the replicas themselves."""
+    TAKE_BACK = auto()
+    """The sources lose the replicas of a rise again."""
 
 
 @value_type
@@ -63,6 +62,8 @@ class ReplicaCall:
     suspended: bool = False
     trial_since: float | None = None
     """Set if a standby only starts for comparison: when the failure began."""
+    counts: tuple[tuple[WorkloadPlace, int], ...] = ()
+    """The replicas that a rise, or its taking back, asks for."""
 
 
 class FailingPlaces:
@@ -74,8 +75,7 @@ class FailingPlaces:
         self._calls: list[ReplicaCall] = []
         self._all_down_mono: dict[ApplicationName, float] = {}
         self._falling_mono: dict[RegionName, float] = {}
-        self._estimated: tuple[dict[ApplicationName, set[ClusterName]], float] = ({}, -inf)
-        self._overloaded: dict[ApplicationName, Collection[ClusterName]] = {}
+        self._overloads = OverloadWatch(context)
         self._overloaded_mono: dict[ApplicationPlace, float] = {}
 
     def calls(self) -> list[ReplicaCall]:
@@ -83,7 +83,11 @@ class FailingPlaces:
         return [*self._suspected_losses(), *self._calls]
 
     def overloaded_in(self, clusters: Collection[ClusterName]) -> set[ApplicationName]:
-        return {name for name, overloaded in self._overloaded.items() if set(clusters) <= set(overloaded)}
+        return {
+            name
+            for name, overloaded in self._overloads.overloaded.items()
+            if set(clusters) <= set(overloaded)
+        }
 
     def adaptive_values(self) -> Mapping[ApplicationName, PlaceValues]:
         """The values of each adaptive application that fails somewhere, or has a suspended address."""
@@ -118,8 +122,11 @@ class FailingPlaces:
             if one.active:
                 suspended[one.application].append(one)
         probes = LatestProbes(judgement=context.judgement, fleet=context.policy.fleet, now_mono=now)
-        suspects = self._suspects(probes).union(suspended)
-        self._next_scan = now + SCAN_S + SCAN_S_PER_APPLICATION * len(suspects)
+        failing = context.services.failing()
+        suspects = self._suspects(probes, failing).union(suspended)
+        self._next_scan = (
+            now + SCAN_S + SCAN_S_PER_APPLICATION * len({name for name, _ in failing} | suspects)
+        )
         self._values, self._calls = {}, []
         singles = context.observed.single_by_volume() if suspects else frozenset()
         for application in context.policy.applications if suspects else ():
@@ -131,39 +138,27 @@ class FailingPlaces:
                 self._calls.append(self._outage_call(application, places, probes))
             else:
                 self._values[application.name] = places
-        self._find_overloads(suspended, now)
+        self._overloads.keep_up(failing)
         for name, adaptive in self._values.items():
-            overloaded = tuple(sorted(self._overloaded.get(name, ())))
+            overloaded = self._overloads.overloaded.get(name, ())
             self._overloaded_mono |= {(name, cluster): now for cluster in overloaded}
-            self._calls.append(ReplicaCall(application=name, sources=overloaded, cause=CallCause.OVERLOAD))
             self._calls.append(
                 self._adaptive_call(context.policy.application(name), adaptive, suspended[name])
             )
         if self._on_suspicion and context.observed.withheld.values:
             self._calls += self._withheld_calls(probes)
+        self._calls += self._rise_calls()
         self._calls = [call for call in self._calls if call.sources]
 
-    def _find_overloads(self, suspended: Mapping[ApplicationName, list[Suspension]], now: float) -> None:
-        """Asks the estimate about the applications in which a cluster may have more load than it carries."""
-        context, policy = self._context, self._context.policy
-        moved, suspects = {name for _, name in context.history.away}, {}
-        for name, places in self._values.items():
-            clusters = {suspension.cluster for suspension in suspended[name] if has_relapsed(suspension)}
-            if len(suspended[name]) + (name in moved) > 1:  # one of them may return to the other's clients
-                clusters |= {suspension.cluster for suspension in suspended[name]}
-            if suspended[name] or name in moved or policy.application(name).load.requests_per_replica:
-                clusters |= {
-                    cluster for cluster, value in places.items() if value.has_clients and value.measured_share
-                }
-            if clusters:
-                suspects[name] = clusters
-        if not suspects:
-            self._estimated, self._overloaded = (suspects, now), {}
-        elif suspects != self._estimated[0] or now - self._estimated[1] >= ESTIMATE_EVERY_S:
-            self._estimated, fleet = (suspects, now), fleet_as_sent(context)
-            self._overloaded = {
-                name: overloaded_shares(fleet, fleet.policy.application(name)) for name in suspects
-            }
+    def _rise_calls(self) -> Iterator[ReplicaCall]:
+        for name, decision in self._overloads.decisions.items():
+            for cause, wanted in (
+                (CallCause.OVERLOAD, decision.rises),
+                (CallCause.TAKE_BACK, decision.take_backs),
+            ):
+                for cluster, counts in wanted.items():
+                    by_place = tuple(((name, cluster, ref), count) for ref, count in counts.items())
+                    yield ReplicaCall(application=name, sources=(cluster,), cause=cause, counts=by_place)
 
     def _withheld_calls(self, probes: LatestProbes) -> Iterator[ReplicaCall]:
         for application in (one for one in self._context.policy.applications if one.mode is Mode.AUTO):
@@ -171,11 +166,11 @@ class FailingPlaces:
             if sources := tuple(sorted(one for one in withheld if probes.serves(one, application))):
                 yield ReplicaCall(application=application.name, sources=sources, cause=CallCause.WITHHELD)
 
-    def _suspects(self, probes: LatestProbes) -> set[ApplicationName]:
+    def _suspects(self, probes: LatestProbes, failing: Iterable[ApplicationPlace]) -> set[ApplicationName]:
         context = self._context
         down = (one.subject for one in context.judgement.verdicts if one.kind.no_longer_serves)
         found = {one.application for one in down if one.application and probes.answers(one.cluster)}
-        return found.union(name for name, _ in context.services.failing(only_adaptive=True))
+        return found.union(context.services.adaptive().intersection(name for name, _ in failing))
 
     def in_use(self, application: Application, places: PlaceValues) -> PlaceValues:
         away = self._context.history.away

@@ -19,15 +19,17 @@ from failover.execution.guards.prescale_rules import needless_prescaling_refusal
 from failover.execution.guards.rules import refuse
 from failover.execution.runs.external_changes import with_sent_replicas
 from failover.execution.runs.reservations import only_rolls_out
+from failover.model.checks import RECENT_FAILURE_S
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.journal import AUTOMATION, AbortRequested, Entry, Run, StepState
+from failover.model.overloads import RiseRule
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Mode
 from failover.model.steps import ObjectStep, ScaleStep
 from failover.planner import end_prescaling
 from failover.planner import plan as make_plan
-from failover.planner.moves.scale_up import plan_for_overloaded, plan_for_redirected, scaled_up_places
+from failover.planner.moves.scale_up import WATCH_S, plan_for_redirected, plan_rise, plan_take_back
 from failover.planner.planning import combined_domain
 from failover.planner.steps.builder import WAIT_MARGIN_S
 
@@ -37,8 +39,6 @@ REPLAN_PAUSES, TOP_UP_PAUSES = (1.0, 30.0), (30.0, 900.0)
 TRIAL_PAUSES = (120.0, 3600.0)
 """From the stop of a standby to its next start for the same failure. By then its pods may be able to start, or do better."""
 REMOVAL_RETRY_S = 5.0
-OVERLOAD_KEPT_FACTOR, OVERLOAD_KEPT_MAX_S, OVERLOAD_MEMORY_S = 4, 86400.0, 7 * 86400.0
-"""Each earlier overload of the last week multiplies the time for which a cluster keeps the replicas for the present one."""
 NOT_PRESCALED = refuse("mode", "the application is not pre-scaled")
 
 Work = tuple[ReplicaCall, ...] | frozenset[ApplicationName]
@@ -74,6 +74,8 @@ class PreScalingJob(AutomationJob[Work]):
         if allowed.ends_preparation:
             # Even a plan without steps runs, to record that the pre-scaling is over.
             return allowed if any(part.left_out is None for part in allowed.applications) else None
+        if allowed.removes_prescaled:
+            return super().select(allowed)
         adding = {step.application for step in allowed.steps if isinstance(step, ScaleStep)}
         automatic = frozenset(part.application for part in allowed.applications if part.mode is Mode.AUTO)
         return super().select(select_applications(allowed, automatic & adding, NOT_PRESCALED))
@@ -130,9 +132,13 @@ class PreScalingJob(AutomationJob[Work]):
         request = PlanRequest(
             run_kind=RunKind.PREPARATION, domain=combined_domain(domains), sources=sources, applications=names
         )
-        if cause in (CallCause.WITHHELD, CallCause.OVERLOAD):
-            planner = plan_for_redirected if cause is CallCause.WITHHELD else plan_for_overloaded
-            plan = await context.ports.compute.run(planner, snapshot, policy, request)
+        if cause is CallCause.WITHHELD:
+            plan = await context.ports.compute.run(plan_for_redirected, snapshot, policy, request)
+            return Proposal(plan=plan, snapshot=snapshot, cited=plan.reasons)
+        if cause in (CallCause.OVERLOAD, CallCause.TAKE_BACK):
+            planner = plan_rise if cause is CallCause.OVERLOAD else plan_take_back
+            counts = {place: count for call in calls for place, count in call.counts}
+            plan = await context.ports.compute.run(planner, snapshot, policy, request, counts)
             return Proposal(plan=plan, snapshot=snapshot, cited=plan.reasons)
         # If whole clusters fail, all their applications are placed, so that earlier tiers keep their claim on the capacity.
         if all(probes.answers(name) is False for name in sources):
@@ -187,6 +193,10 @@ class PreScalingJob(AutomationJob[Work]):
         needing |= {
             suspension.application for suspension in history.suspensions.values() if suspension.active
         }
+        # Requests that fail where replicas have risen may fail for want of them, unless the rise was taken back.
+        needing |= {
+            name for (name, _), rise in context.rises.items() if now - rise.failed_mono < RECENT_FAILURE_S
+        }
         needed_at = {}
         for name, runs in history.preparations.items():
             sources = {cluster for run in runs for cluster in run.plan.sources}
@@ -216,22 +226,22 @@ class PreScalingJob(AutomationJob[Work]):
             return frozenset()
         kept = {name for name, _ in context.busy()}
         kept |= {name for name, at in self._needed_at.items() if now - at < self._kept_for_s(name)}
+        kept |= self._watched_after_step()
         for run in _standing_runs(context):
             kept |= kept_running(context, run) if run.plan.starts_standby else set()
         return frozenset(context.history.preparations.keys() - kept)
 
+    def _watched_after_step(self) -> set[ApplicationName]:
+        """The applications whose last step down is too recent for its errors to have been measured."""
+        watch_s, now = min(WATCH_S, self.kept_s), self.context.now().wall
+        return {
+            name
+            for (name, _), entries in self.context.history.rises.items()
+            if (step := entries.get(RiseRule.STEP_DOWN)) and (now - step.at).total_seconds() < watch_s
+        }
+
     def _kept_for_s(self, name: ApplicationName) -> float:
         context, history, kept_s = self.context, self.context.history, self.kept_s
-        standing = history.preparations.get(name, ())
-        if overloaded := {
-            place for run in standing for place in scaled_up_places(run.plan) if place[0] == name
-        }:
-            # The last removal may have caused this overload.
-            standing_ids, wall = {run.id for run in standing}, context.now().wall
-            for run in history.runs:
-                recent = (wall - run.opened_at).total_seconds() < OVERLOAD_MEMORY_S
-                if recent and run.id not in standing_ids and overloaded & scaled_up_places(run.plan):
-                    kept_s = min(kept_s * OVERLOAD_KEPT_FACTOR, OVERLOAD_KEPT_MAX_S)
         if name in history.relieved_at or any(place[0] == name for place in history.suspensions):
             # After an address has returned, resolvers keep the old answer for its TTL.
             applications = (

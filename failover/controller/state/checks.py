@@ -11,6 +11,7 @@ from math import inf
 from failover.health.checks.application import NOT_READ_YET, ApplicationChecks
 from failover.health.checks.burst_doubts import BurstDoubts
 from failover.health.checks.interpretation import PASS_STRENGTHS
+from failover.health.checks.significance import RequestTally
 from failover.health.checks.turns import BurstTurns
 from failover.health.checks.vantage_places import VantagePlaces
 from failover.health.endpoints.fleet import EndpointLogs
@@ -165,6 +166,9 @@ class Checks:
 
     def finding(self, application: ApplicationName, cluster: ClusterName) -> CheckFinding:
         return self._of(application).finding(cluster, self._mono())
+
+    def tally_since(self, application: ApplicationName, cluster: ClusterName, at_mono: float) -> RequestTally:
+        return self._of(application).tally_since(cluster, at_mono)
 
     def is_misled(self, application: ApplicationName, verdict: Verdict | None) -> bool:
         """Whether a down verdict comes from vantages in lossy regions, which miss three probes in a row by chance."""

@@ -18,6 +18,7 @@ from failover.controller.state.created_objects import without_created
 from failover.controller.state.cron_jobs import forget_outdated
 from failover.controller.state.databases import DatabaseWatch
 from failover.controller.state.demand import DemandTracker
+from failover.controller.state.failed_counts import FailedCountMemory
 from failover.controller.state.images import Away, ImageTracker
 from failover.controller.state.kept_counts import KeptCounts
 from failover.controller.state.leadership import Leadership
@@ -76,6 +77,7 @@ from failover.model.values import replace
 from failover.model.verdict import Judgement
 from failover.model.volumes import VolumeStates
 from failover.planner.moves.failing_source import without_votes_from
+from failover.planner.overload.situation import Rise
 from failover.planner.target.cluster_replicas import spare_replicas
 from failover.policy.released import with_releases
 from failover.policy.selection import FleetListings
@@ -94,6 +96,7 @@ class Context:
     observed: ObservedFleet
     leadership: Leadership
     demand: DemandTracker = field(default_factory=DemandTracker)
+    failed_counts: FailedCountMemory = field(default_factory=FailedCountMemory)
     operator_state: OperatorState = field(default_factory=OperatorState)
     people_version: int = 0
     journal: JournalState = field(default_factory=JournalState)
@@ -120,6 +123,7 @@ class Context:
     doubt: str = ""
     refusals: dict[str, tuple[Refusal, ...]] = field(default_factory=dict)
     suspension_waits: Mapping[ApplicationPlace, SuspensionWait] = field(default_factory=dict)
+    rises: dict[ApplicationPlace, Rise] = field(default_factory=dict)
     blocked_steps: BlockedSteps = field(default_factory=BlockedSteps)
     failing_waits: dict[tuple[RunId, StepId], str] = field(default_factory=dict)
     """The check that fails, for each step that waits for a version to serve."""
@@ -501,6 +505,8 @@ class Context:
             zones=tuple(self.observed.zones[name] for name in sorted(self.observed.zones)),
             demands=self.demand.demands(self.policy, self.observed.inventories, moves, now),
             usual=dict(self.demand.usual.replicas),
+            risen=history.risen,
+            failed_counts=self.failed_counts.current(now.wall),
             withheld=self.observed.withheld.values,
             cordons=self.operator_state.cordons,
             displacements=history.displacements,

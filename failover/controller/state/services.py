@@ -83,7 +83,7 @@ class Services:
 
     def failing(self, *, only_adaptive: bool = False) -> dict[ApplicationPlace, ServiceHealth]:
         """The values that are `failing`. Only places with some sign of failure are computed."""
-        among = self._adaptive() if only_adaptive else None
+        among = self.adaptive() if only_adaptive else None
         if only_adaptive and not among:
             return {}
         now, findings = self._from.now().mono, self._from.checks.failing(among)
@@ -127,7 +127,7 @@ class Services:
             *((one.name, cluster) for cluster in lost for one in policy.applications),
         ):
             suspects[name].add(cluster)
-        adaptive, checks = self._adaptive(), self._from.checks
+        adaptive, checks = self.adaptive(), self._from.checks
         for where, whose in (*checks.logs.all_dead(now), *((one, "") for one in checks.lossy)):
             for name in adaptive & {whose} if whose else adaptive:
                 suspects[name].add(ClusterName(where))
@@ -229,7 +229,7 @@ class Services:
             through_dns = dict(checks.failures_by_name(name, lost))
         if not (clusters := dict.fromkeys((*clusters, *through_dns))):
             return {}
-        adaptive, flapping = name in self._adaptive(), checks.logs.flapping.get(name, {})
+        adaptive, flapping = name in self.adaptive(), checks.logs.flapping.get(name, {})
         now = self._from.now().mono
         alike_mono = max(self._alike_mono.get(name, -inf), self._relieved_mono(name)) if adaptive else -inf
         return {
@@ -263,7 +263,8 @@ class Services:
     def _believed(self, name: ApplicationName, verdict: Verdict | None) -> Verdict | None:
         return None if self._from.checks.is_misled(name, verdict) else verdict
 
-    def _adaptive(self) -> frozenset[ApplicationName]:
+    def adaptive(self) -> frozenset[ApplicationName]:
+        """The applications with `traffic: adaptive`."""
         if self._adaptive_in[0] is not (policy := self._from.policy):
             names = (one.name for one in policy.applications if one.traffic is TrafficOrder.ADAPTIVE)
             self._adaptive_in = (policy, frozenset(names))

@@ -20,6 +20,7 @@ import msgspec
 from failover.controller.pace import Pace
 from failover.controller.state.context import Context
 from failover.controller.state.databases import DATABASES_KEY
+from failover.controller.state.failed_counts import FAILED_COUNTS_KEY
 from failover.controller.state.images import IMAGES_KEY
 from failover.controller.status.document import STATUS_KEY
 from failover.controller.status.incident_log import INCIDENTS_KEY, IncidentLog
@@ -142,6 +143,8 @@ class StatePersistence:
         demand = await self._read(DEMAND_KEY)
         if demand is not None:
             self._context.demand.restore(json.loads(demand))
+        if (failed_counts := await self._read(FAILED_COUNTS_KEY)) is not None:
+            self._context.failed_counts.restore(failed_counts)
 
     async def load_identities(self) -> None:
         """Loads the identities of all clusters. A person may have accepted a new one while this controller was a standby."""
@@ -273,6 +276,7 @@ class StatePersistence:
             if self._claim_if_due("rest", now, self._pace.save_every_s):
                 await self._write_health(now)
                 await self._write(DEMAND_KEY, canonical_json(context.demand.dump()))
+                await self._write_failed_counts(now)
                 await self._save_inventories(now)
                 await self._save_ledger()
                 await self._save_traffic(now)
@@ -324,6 +328,10 @@ class StatePersistence:
         for key, entries in ((USERS_KEY, policy.users), (ISSUERS_KEY, policy.issuers)):
             if entries or key in self._written:
                 await self._write(key, canonical_json(entries))
+
+    async def _write_failed_counts(self, now: Now) -> None:
+        if self._context.failed_counts.current(now.wall) or FAILED_COUNTS_KEY in self._written:
+            await self._write(FAILED_COUNTS_KEY, self._context.failed_counts.dump(now.wall))
 
     async def _write_health(self, now: Now) -> None:
         self._held = self._hold_downs(now)

@@ -10,9 +10,8 @@ from failover.model.plan import Plan
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
 from failover.model.service import ServiceReader
-from failover.model.suspensions import why_not_adaptive
 
-ADAPTIVE_READERS = (ServiceReader.PRESCALING, ServiceReader.SUSPENSION, ServiceReader.PLAN)
+READERS = (ServiceReader.PRESCALING, ServiceReader.SUSPENSION, ServiceReader.PLAN)
 
 
 def prescales_applications(plan: Plan) -> bool:
@@ -39,16 +38,19 @@ def _may_be_replaced(application: Application, cluster: ClusterName, situation: 
     ):
         return True
     value = situation.service_of(application.name, cluster, None)
-    if why_not_adaptive(application, situation.single_by_volume):
-        return value.failure_for(ServiceReader.PRESCALING) is not None
     suspension = situation.suspensions.get((application.name, cluster))
-    return (suspension is not None and suspension.active) or any(map(value.failure_for, ADAPTIVE_READERS))
+    return (suspension is not None and suspension.active) or any(map(value.failure_for, READERS))
 
 
 def suspended_replacement_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
     """Refuses to remove pre-scaled replicas while they serve the clients of a suspended address."""
+    lowered = {(step.application, step.cluster) for step in plan.scales}
     for one in situation.suspensions.values():
-        if one.active and one.application in plan.changed:
+        # The suspended cluster's own replicas serve nobody.
+        is_own = not plan.ends_preparation and all(
+            place == one.place for place in lowered if place[0] == one.application
+        )
+        if one.active and one.application in plan.changed and not is_own:
             yield refuse(
                 "incident",
                 f"the address of {one.cluster} is suspended for {one.application}, so its replacement replicas are kept",

@@ -45,9 +45,7 @@ def capacity_floor_refusal(
     rows = [
         row for part in plan.applications if part.application == application.name for row in part.placements
     ]
-    left = frozenset(
-        () if plan.run_kind is RunKind.FAILBACK else plan.sources if not plan.ends_preparation else ()
-    )
+    left = frozenset(() if plan.run_kind is RunKind.FAILBACK or plan.removes_prescaled else plan.sources)
 
     def counts(cluster: ClusterName) -> bool:
         """Whether the cluster's replicas count as capacity. In an outage they do unless a quorum sees the cluster down."""

@@ -220,7 +220,7 @@ def _capacity_refusals(step: ScaleStep, run: Run, situation: GuardContext) -> It
         keeps_some = any(row.cluster == step.cluster and row.after for row in part.placements)
         expects = keeps_some and step.cluster in clients.normally_published
         # The end of a preparation changes no name, so it need not wait for clients that only a `sync` would bring.
-        may_go = run.plan.ends_preparation or (at_rest and not expects)
+        may_go = run.plan.removes_prescaled or (at_rest and not expects)
         if may_go and step.cluster not in clients.shares(need.resting):
             return  # no client reaches these replicas, and this run sends none there
     if need is not None and (own := need_without_borrowed(run, step.workload, need)) is not need:

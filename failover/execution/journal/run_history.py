@@ -37,6 +37,7 @@ from failover.execution.runs.first_publications import Publications, first_publi
 from failover.execution.runs.interrupted_deploys import InterruptedDeploy, interrupted_deploys
 from failover.execution.runs.open_connections import maybe_connected
 from failover.execution.runs.proven_versions import proving_runs
+from failover.execution.runs.rises import RiseEntries, rise_entries, standing_rise
 from failover.model.baseline_records import BaselineRecordMap
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, ZoneName
 from failover.model.inventory import ClusterInventory
@@ -44,6 +45,7 @@ from failover.model.journal import BaselinesRecovered, Run
 from failover.model.plan import Shed
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.records import RecordSet
+from failover.model.service import ApplicationPlace
 from failover.model.snapshot import Displacement
 from failover.model.step_ledger import StepLedgers
 from failover.model.suspensions import AddressReason, Suspensions
@@ -286,6 +288,21 @@ class RunHistory:
     def preparations(self) -> dict[ApplicationName, tuple[Run, ...]]:
         """The pre-scaling runs whose replicas still exist, by application."""
         return active_prescaling_runs(self.runs)
+
+    @cached_property
+    def rises(self) -> RiseEntries:
+        return rise_entries(self.runs)
+
+    @cached_property
+    def risen(self) -> frozenset[ApplicationPlace]:
+        """The places that still run the replicas of a rise."""
+        return frozenset(
+            place
+            for name, runs in self.preparations.items()
+            for run in runs
+            for place in run.plan.risen_places
+            if place[0] == name and standing_rise(self.rises.get(place, {}))
+        )
 
     @cached_property
     def drilled(self) -> frozenset[tuple[ClusterName, ApplicationName]]:

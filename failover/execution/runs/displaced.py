@@ -337,7 +337,10 @@ def active_prescaling_runs(runs: Iterable[Run]) -> dict[ApplicationName, tuple[R
                 if run.plan.run_kind in DISPLACING_RUN_KINDS
                 else returned_applications(run)
             ):
-                found.pop(name, None)
+                # A move takes replacement replicas over. Those of a rise stay until they are removed in steps.
+                is_move = run.plan.run_kind in DISPLACING_RUN_KINDS
+                if rises := tuple(own for own in found.pop(name, ()) if is_move and own.plan.risen_places):
+                    found[name] = rises
     return found
 
 

@@ -15,7 +15,7 @@ from failover.health.checks.passes import NO_CLUSTER, CheckKey, Passes
 from failover.health.checks.samples import REQUESTS_KEPT, CheckSample
 from failover.health.checks.sent import SentChecks, check_key, max_age_s
 from failover.health.checks.series import NO_FAILURE, PAGE_AFTER_S, CheckSeries, FailureReason
-from failover.health.checks.significance import FAILURES_MIN, VANTAGES_MIN, WORSE_TIMES
+from failover.health.checks.significance import FAILURES_MIN, VANTAGES_MIN, WORSE_TIMES, RequestTally
 from failover.health.checks.vantage_places import VantagePlaces
 from failover.model.bursts import ProbeKey, is_slow
 from failover.model.checks import Certificate, CheckFinding, CheckScope, FindingSource, host_of
@@ -339,6 +339,11 @@ class ApplicationChecks:
         if len(found) == 1:
             return found[0]
         return worst_of(found) or CheckFinding(state=ServiceState.UNVERIFIED, sentence=NO_CHECK)
+
+    def tally_since(self, cluster: ClusterName, at_mono: float) -> RequestTally:
+        """The requests since then of the cluster's failing check. Of several, the worst counts."""
+        tallies = (self._series[key].tally_since(at_mono) for key in self._failing if key.cluster == cluster)
+        return max(tallies, key=lambda tally: (tally.share, tally.among), default=RequestTally())
 
     def is_spared(self, cluster: ClusterName) -> bool:
         """Whether requests to this cluster are known to fail only in the networks of the vantages that send them."""

@@ -271,6 +271,9 @@ class CheckSeries:
             return True
         return self._passed_mono > self._confirmed_mono and now_mono - self._confirmed_mono >= RECHECK_AFTER_S
 
+    def tally_since(self, at_mono: float) -> RequestTally:
+        return tally_of(sample for sample in self._samples if sample.at_mono >= at_mono)
+
     def has_passed_since(self, at_mono: float) -> bool:
         """Whether the latest request passed, and none has failed since that time."""
         recent = [one for one in self._samples if one.at_mono >= at_mono] or self._samples[-1:]

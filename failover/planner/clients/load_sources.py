@@ -5,6 +5,8 @@
 3. The policy's `utilisation`.
 4. The CPU that autoscalers measure.
 5. `ASSUMED_UTILISATION`.
+
+A count that has failed in the last days outranks the last three, if it shows a higher load.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -12,12 +14,13 @@ from fractions import Fraction
 
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
+from failover.model.overloads import FailedCount
 from failover.model.policy import Application, WorkloadRef
 from failover.model.service import ApplicationPlace
 from failover.model.suspensions import RELAPSE_WINDOW_S, AddressReason, Suspension, Suspensions
 from failover.model.time import Now
 from failover.model.traffic import StatedLoad
-from failover.model.values import value_type
+from failover.model.values import replace, value_type
 from failover.planner.clients.replica_load import AFTER_OVERLOAD, LoadSource, ReplicaLoad
 from failover.planner.records.clients import Clients
 
@@ -33,6 +36,7 @@ class WorkloadFacts:
     demand: int
     baseline: Mapping[ClusterName, int]
     states: Mapping[ClusterName, WorkloadState]
+    failed: Collection[FailedCount] = ()
 
 
 def replica_loads(
@@ -78,7 +82,7 @@ def replica_loads(
     if stated.utilisation:
         utilisation = Fraction(stated.utilisation).limit_denominator(1000)
         load = ReplicaLoad(utilisation=utilisation, source=LoadSource.POLICY, collapses=collapses)
-        return dict.fromkeys(workloads, load)
+        return {ref: _by_failed_counts(load, workload) for ref, workload in workloads.items()}
 
     loads = dict.fromkeys(workloads, ReplicaLoad(collapses=collapses))
     for ref, workload in workloads.items():
@@ -93,7 +97,18 @@ def replica_loads(
             loads[ref] = ReplicaLoad(
                 utilisation=utilisation, source=LoadSource.AUTOSCALER, collapses=collapses
             )
-    return loads
+    return {ref: _by_failed_counts(loads[ref], workload) for ref, workload in workloads.items()}
+
+
+def _by_failed_counts(load: ReplicaLoad, workload: WorkloadFacts) -> ReplicaLoad:
+    """If 4 replicas failed under half of the clients of a demand of 12, those need at least 5: a utilisation of 5/6."""
+    for failed in workload.failed:
+        if not workload.demand:
+            break
+        least = min(Fraction(1), _in_percents((failed.replicas + 1) / (failed.share * workload.demand)))
+        if least > load.utilisation:
+            load = replace(load, utilisation=least, source=LoadSource.FAILED_COUNT)
+    return load
 
 
 def _in_percents(utilisation: float) -> Fraction:

@@ -92,6 +92,11 @@ def _loads(fleet: FleetView, application: Application) -> dict[WorkloadRef, Repl
                 for cluster in baseline
                 if fleet.fresh(cluster) and (state := fleet.state(cluster, workload.ref))
             },
+            failed=[
+                failed
+                for cluster in baseline
+                if (failed := snapshot.failed_counts.get((name, cluster, workload.ref)))
+            ],
         )
     return replica_loads(
         application,

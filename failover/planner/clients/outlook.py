@@ -116,6 +116,10 @@ class Outlook:
             weights[cluster] = usual.get(cluster, Fraction()) * percent / 100
         return _scaled_to_one(weights)
 
+    def has_extra_clients(self, cluster: ClusterName) -> bool:
+        """Whether the cluster has taken over clients of another."""
+        return self.shares.get(cluster, 0) > ROUNDING * self.usual_shares.get(cluster, 0)
+
     def overloaded(self) -> frozenset[ClusterName]:
         """The clusters that were measured to fail under other clusters' clients, without the replicas for them.
 
@@ -124,10 +128,8 @@ class Outlook:
         shares, usual = self.shares, self.usual_shares
         suspects = [
             cluster
-            for cluster, share in shares.items()
-            if self.errors.get(cluster)
-            and cluster not in self.own_faults
-            and share > ROUNDING * usual.get(cluster, 0)
+            for cluster in shares
+            if self.errors.get(cluster) and cluster not in self.own_faults and self.has_extra_clients(cluster)
         ]
         if not suspects:
             return frozenset()

@@ -16,6 +16,7 @@ class LoadSource(StrEnum):
 
     OVERLOAD = "overload"
     REQUESTS = "requests"
+    FAILED_COUNT = "failed-count"
     POLICY = "policy"
     AUTOSCALER = "autoscaler"
     ASSUMED = "assumed"
@@ -35,7 +36,12 @@ class ReplicaLoad:
     @property
     def cautious_utilisation(self) -> Fraction:
         """The utilisation to go by where an overload might end in a collapse."""
-        if self.collapses is False or self.source not in (LoadSource.POLICY, LoadSource.ASSUMED):
+        # A failed count gives only a lower bound.
+        if self.collapses is False or self.source not in (
+            LoadSource.FAILED_COUNT,
+            LoadSource.POLICY,
+            LoadSource.ASSUMED,
+        ):
             return self.utilisation
         return min(Fraction(1), self.utilisation * GUESS_ERROR)
 

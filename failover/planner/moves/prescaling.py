@@ -7,22 +7,25 @@ writer and changes no DNS record.
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
+from fractions import Fraction
+from math import ceil
 
 from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
+from failover.model.overloads import RiseRule
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.plan_request import PlanRequest
-from failover.model.policy import Application, Policy, TrafficOrder
+from failover.model.policy import Application, Policy, TrafficOrder, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.snapshot import Snapshot
 from failover.model.steps import Phase, ScaleStep, Step
 from failover.model.text import join_abbreviated
 from failover.model.verdict import VerdictKind
-from failover.planner.clients.needs import clients_in
-from failover.planner.failback.rows import capacity_of, placement_rows
+from failover.planner.clients.needs import clients_in, outlook_of
+from failover.planner.failback.rows import capacity_of
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.claim_retention import keeps_its_replicas, with_claims_kept
 from failover.planner.moves.losses import is_single_writer
-from failover.planner.moves.scale_up import has_unusual_load, scaled_up_places
+from failover.planner.moves.scale_up import replicas_for_rate, rows_with_rule
 from failover.planner.objects.webhook_workloads import keep_webhook_replicas
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import ApplicationSteps, Builder, Resize
@@ -32,8 +35,10 @@ from failover.planner.target.changes import changes_of, shrink_steps
 from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.target.replica_targets import grow_targets, shrink_targets
 from failover.planner.target.shares import service_of
-from failover.planner.target.target import Targets, may_change
+from failover.planner.target.target import Target, Targets, may_change
 from failover.planner.together.groups import published_in
+
+STEP_SHARE = Fraction(1, 4)
 
 
 def only_additions(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:
@@ -134,13 +139,16 @@ def end_prescaling(
     fleet = view_fleet(snapshot, policy, request)
     names = snapshot.suspected.intersection(name for _, plan in runs for name in plan.changed)
     drilled = all(plan.starts_standby for _, plan in runs)
-    scaled_up = {place for _, plan in runs for place in scaled_up_places(plan)}
+    scaled_up = {place for _, plan in runs for place in plan.risen_places}
     scale_downs = [
         _plan_scale_down(fleet, one, [name for of, name in scaled_up if of == one.name], drilled=drilled)
         for one in fleet.policy.applications
         if one.name in names and (not only or one.name in only)
     ]
     parts = [split_large_steps(fleet, with_claims_kept(fleet, part)) for part in scale_downs]
+    # A step down leaves the pre-scaling in force, so it cannot share a run with applications whose pre-scaling ends.
+    stepping = [part for part in parts if _steps_down(part.plan)]
+    parts = stepping or parts
     applications, steps = (
         tuple(part.plan for part in parts),
         tuple(step for part in parts for step in part.steps),
@@ -158,12 +166,12 @@ def end_prescaling(
         reasons=(
             f"the drill of the standby in {request.domain} is over"
             if drilled
-            else f"{request.domain} has its usual load again: the replicas that were added for its overload are removed"
+            else f"no request fails in {request.domain} any more: the replicas that were added there are removed in steps"
             if scaled_up
             else f"{request.domain} serves again: the replicas that were added elsewhere during its suspected outage are removed",
         ),
         assumptions=assumptions_of(policy.generation, verdicts, steps, frozenset(sources)),
-        undoes=tuple(run for run, _ in runs),
+        undoes=() if stepping else tuple(run for run, _ in runs),
         resting=baseline_rows(fleet, applications, steps),
     )
 
@@ -184,6 +192,7 @@ def _plan_scale_down(
         for name in target.goal.keys() - published:
             if not target.replicas.at(name).resting and may_change(fleet, name):
                 target.goal[name] = 0
+    unfinished = _limit_to_one_step(fleet, application, targets, published)
     # A lost cluster has no target. Unless the application has left it, no failback removes its replicas either.
     lost = [
         name
@@ -204,21 +213,70 @@ def _plan_scale_down(
         if change.shrinks
         for step in shrink_steps(build, change, (), f"removes replicas that were pre-scaled for {cause}")
     )
-    rows = (row for one in targets.values() for row in placement_rows(fleet, one) if row.cluster in one.goal)
+    rows = rows_with_rule(fleet, targets, unfinished, RiseRule.STEP_DOWN)
     demand, capacity = capacity_of(fleet, application, targets)
     refusal = _unreachable_refusal(application.name, unreachable) if unreachable else None
     refusal = refusal or _refuse_if_still_loaded(fleet, application, scaled_up)
     refusal = refusal or _refuse_if_still_needed(fleet, application, targets, published)
+    if unfinished and not steps:
+        refusal = refusal or _refuse_failed_count(application.name, {cluster for cluster, _ in unfinished})
     plan = ApplicationPlan(
         application=application.name,
         mode=application.mode,
         left_out=refusal,
-        placements=tuple(rows),
+        placements=rows,
         demand=demand,
         capacity_after=capacity,
     )
     plan, kept_steps = keep_webhook_replicas(fleet.residents, plan, () if refusal else steps)
     return ApplicationSteps(plan=plan, steps=kept_steps)
+
+
+def _steps_down(part: ApplicationPlan) -> bool:
+    return part.left_out is None and any(row.rule == RiseRule.STEP_DOWN for row in part.placements)
+
+
+def _limit_to_one_step(
+    fleet: FleetView, application: Application, targets: Targets, published: Collection[ClusterName]
+) -> set[tuple[ClusterName, WorkloadRef]]:
+    """Lets each risen cluster in DNS lose at most a quarter of their replicas, and returns where some are left to remove.
+
+    Nothing but errors tells whether the load is still there. So 8 replicas become 6, and then 4.
+    """
+    risen = {cluster for cluster in published if (application.name, cluster) in fleet.snapshot.risen}
+    unfinished = set()
+    for target in targets.values():
+        for cluster in target.goal.keys() & risen:
+            current = target.replicas.at(cluster).current - target.stuck.get(cluster, 0)
+            kept = max(
+                current - ceil(current * STEP_SHARE), _above_failed_count(fleet, application, target, cluster)
+            )
+            if min(kept, current) > target.goal[cluster]:
+                target.goal[cluster] = min(kept, current)
+                unfinished.add((cluster, target.ref))
+    return unfinished
+
+
+def _above_failed_count(
+    fleet: FleetView, application: Application, target: Target, cluster: ClusterName
+) -> int:
+    """The fewest replicas that have not failed under the cluster's clients. 0 if the failed count deserves another try."""
+    failed = fleet.snapshot.failed_counts.get((application.name, cluster, target.ref))
+    if failed is None:
+        return 0
+    too_few = failed.too_few_for(float(outlook_of(fleet, application).shares.get(cluster, 0)))
+    usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(cluster, 0)
+    # The usual count has served these clients before, so its first failure may have been a passing surge.
+    return 0 if failed.times == 1 and too_few >= usual else too_few + 1
+
+
+def _refuse_failed_count(application: ApplicationName, clusters: Collection[ClusterName]) -> Refusal:
+    return Refusal(
+        code="capacity-floor",
+        sentence=f"requests have lately failed in {join_abbreviated(sorted(clusters))} with fewer replicas than run now",
+        application=application,
+        overridable=False,
+    )
 
 
 def _keep_serving_standbys(
@@ -262,7 +320,14 @@ def _refuse_if_still_loaded(
     fleet: FleetView, application: Application, scaled_up: Collection[ClusterName]
 ) -> Refusal | None:
     """Refuse a removal that would bring an overload back."""
-    if loaded := sorted(name for name in scaled_up if has_unusual_load(fleet, application, name)):
+    outlook = outlook_of(fleet, application)
+    loaded = sorted(
+        cluster
+        for cluster in scaled_up
+        if outlook.has_extra_clients(cluster)
+        or any(replicas_for_rate(fleet, application, workload, cluster) for workload in application.workloads)
+    )
+    if loaded:
         return Refusal(
             code="capacity-floor",
             sentence=f"the replicas that were added in {join_abbreviated(loaded)} are still needed for the load there",

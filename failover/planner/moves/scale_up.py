@@ -1,24 +1,27 @@
 """Plans pre-scaling that replaces no lost replicas, but scales up the clusters that have too many clients.
 
-No evacuation follows. Either a DNS provider's own health checks have redirected the clients, or the cluster fails under its
-load. The replicas use only free capacity, and stay within the placement's `max` and the autoscalers' limits.
+No evacuation follows. Either a DNS provider's own health checks have redirected the clients, or requests fail in the cluster
+(a rise, which `planner/overload/` decides). The replicas use only free capacity, and stay within the placement's `max` and the autoscalers' limits.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from fractions import Fraction
 from math import ceil
 
-from failover.model.ids import ApplicationName, ClusterName
+from failover.model.ids import ClusterName
+from failover.model.inventory import WorkloadState
+from failover.model.overloads import RiseRule, WorkloadPlace
 from failover.model.plan import ApplicationPlan, Placement, Plan
 from failover.model.plan_request import PlanRequest
-from failover.model.policy import Application, Policy, Workload
+from failover.model.policy import Application, Policy, Workload, WorkloadRef
+from failover.model.replicas import ReplicaMode
 from failover.model.snapshot import Snapshot
-from failover.model.suspensions import AddressReason, Suspension
+from failover.model.values import replace
 from failover.model.verdict import VerdictKind
-from failover.planner.clients.needs import clients_in, need_of, outlook_of
-from failover.planner.clients.outlook import ROUNDING
+from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.replica_load import GUESS_ERROR
 from failover.planner.clients.service import replicas_for_shares
+from failover.planner.failback.rows import capacity_of, placement_rows
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.client_shares import replicas_for_peaks
 from failover.planner.moves.losses import candidates
@@ -27,127 +30,146 @@ from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import ApplicationSteps, Builder, Resize
 from failover.planner.steps.split import split_large_steps
 from failover.planner.target.baseline_recording import baseline_rows
+from failover.planner.target.changes import changes_of, shrink_steps
 from failover.planner.target.fleet_capacity import FleetCapacity
+from failover.planner.target.target import Targets, current_targets
 
+REDIRECTED = "clients"
 REASONS = {
-    "clients": "the DNS provider's health checks send this cluster more clients",
-    "overload": "the application fails under its load in this cluster",
+    REDIRECTED: "the DNS provider's health checks send this cluster more clients",
+    RiseRule.RISE: "requests fail in this cluster, which may have too few replicas",
+    RiseRule.TAKEN_BACK: "the added replicas have not ended the failures, or a failover needs their capacity",
+    RiseRule.STEP_DOWN: "removes some of the replicas that were added while requests failed; the rest follow if none fails",
 }
 """By the `rule` of a placement row."""
-RELAPSE_FACTOR = 2
-"""Nothing measures how much a cluster lacks that fails only under load. Empty caches often halve its capacity."""
+WATCH_S = 120.0
+"""The time between two steps down: enough to measure the errors that the first has caused."""
 
 Goals = Callable[[FleetView, Application, Workload, FleetCapacity], dict[ClusterName, int]]
 
 
-# -- which clusters fail under their load ------------------------------------------------------------------------------
+def workloads_that_may_rise(
+    fleet: FleetView, application: Application, cluster: ClusterName
+) -> Iterator[tuple[Workload, WorkloadState, int | None]]:
+    """The workloads that automation may give more replicas in this cluster, each with its state and its highest count."""
+    # The overload may fail the cluster's own probe, which would rule it out as a target for replacements.
+    runs = fleet.serves(cluster) or fleet.kind(cluster) is VerdictKind.DATA_PLANE_DOWN
+    if not (runs and fleet.fresh(cluster)) or (cluster, application.name) in fleet.snapshot.away:
+        return
+    if cordon_of(fleet.entries[cluster], fleet.snapshot.cordons) is not None:
+        return
+    for workload in application.workloads:
+        rule = next((rule for rule in workload.placement if rule.cluster == cluster), None)
+        state = fleet.state(cluster, workload.ref)
+        if rule is None or state is None or not state.wanted or state.unscalable:
+            continue
+        is_single = workload.has_single_writer(by_volume=workload.ref in fleet.with_single_volume)
+        # Each replica of a claim template leaves a volume behind. During a rollout, the new version may be what fails.
+        if is_single or workload.mode is ReplicaMode.EACH or state.claim_templates or state.has_old_pods:
+            continue
+        limits = (rule.max_replicas, state.autoscaler.max_replicas if state.autoscaler else None)
+        yield workload, state, min((limit for limit in limits if limit is not None), default=None)
 
 
-def overloaded_shares(fleet: FleetView, application: Application) -> dict[ClusterName, Fraction]:
-    """The clusters that fail under their load, each with the share of the application's demand that it needs.
+def replicas_for_rate(
+    fleet: FleetView, application: Application, workload: Workload, cluster: ClusterName
+) -> int:
+    """The replicas for a surge that Prometheus reports; 0 if the cluster's baseline carries its requests.
 
-    For example, three clusters run 4 replicas each, so the demand is 12. A cluster needs:
-
-    * 2/3 of that if it fails under the clients of a neighbour: the replicas that serve both shares at their usual load.
-    * 150 / 25 * 5/4 / 12 = 5/8 in a surge of 150 requests a second, if a replica carries 25. The 5/4 is a margin.
-    * twice its usual 1/3 if it failed again after its address had returned, and passes without clients.
-    * 1/2 if it has recovered, and cannot return because it would inherit clients of a cluster that stays out.
-    """
-    outlook, snapshot = outlook_of(fleet, application), fleet.snapshot
-    overloaded, needed = outlook.overloaded(), {}
-    for cluster in application.clusters:
-        place, shares = (application.name, cluster), []
-        if cluster in overloaded:
-            shares.append(outlook.now().clusters[cluster].clients)
-        if cluster in outlook.errors and (
-            surge := _surge_share(fleet, application, cluster, beyond_ready=True)
-        ):
-            shares.append(surge * GUESS_ERROR)
-        if has_relapsed(snapshot.suspensions.get(place)) and place not in snapshot.services:
-            shares.append(RELAPSE_FACTOR * outlook.usual_shares.get(cluster, Fraction()))
-        if cluster in fleet.suspended(application) and place not in snapshot.services:
-            returned = outlook.cautious.with_shares(outlook.with_returned({cluster: 100})).clusters.get(
-                cluster
-            )
-            if (
-                returned
-                and returned.overloaded
-                and returned.clients > ROUNDING * outlook.usual_shares[cluster]
-            ):
-                shares.append(returned.clients)
-        if any(shares) and fleet.kind(cluster) is not VerdictKind.DOWN:
-            needed[cluster] = max(shares)
-    return needed
-
-
-def has_relapsed(suspension: Suspension | None) -> bool:
-    """Whether the address is out of DNS because some of its requests failed, soon after an earlier return."""
-    if suspension is None or not suspension.active or suspension.percent:
-        return False
-    return suspension.cause is AddressReason.OUTLIER and suspension.relapses > 0
-
-
-def has_unusual_load(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
-    """Whether the cluster still has other clusters' clients, or more requests than its baseline replicas carry."""
-    outlook = outlook_of(fleet, application)
-    has_others = outlook.shares.get(cluster, 0) > ROUNDING * outlook.usual_shares.get(cluster, 0)
-    return has_others or bool(_surge_share(fleet, application, cluster, beyond_ready=False))
-
-
-def _surge_share(
-    fleet: FleetView, application: Application, cluster: ClusterName, *, beyond_ready: bool
-) -> Fraction:
-    """The share of the demand that carries the cluster's requests. 0 if its baseline replicas do, or, with `beyond_ready`,
-    its ready ones. A cluster that merely lacks pods has no surge.
+    For example, 150 requests a second at 25 for a replica need 6. A margin of a quarter makes that 8.
+    `requestsPerReplica` describes the workload with the most replicas, and the others grow in proportion.
     """
     rate = fleet.snapshot.requests_per_s.get((application.name, cluster))
-    if not (rate and application.load.requests_per_replica and application.workloads):
-        return Fraction()
-    # `requestsPerReplica` describes the workload with the most replicas.
-    needs = {workload.ref: need_of(fleet, application, workload) for workload in application.workloads}
-    largest = max(needs, key=lambda ref: needs[ref].demand)
-    need, state = needs[largest], fleet.state(cluster, largest)
+    if not (rate and application.load.requests_per_replica):
+        return 0
+    largest = max(
+        (need_of(fleet, application, own) for own in application.workloads), key=lambda need: need.demand
+    )
     busy = Fraction(rate / application.load.requests_per_replica)
-    available = max(need.resting.get(cluster, 0), state.ready if state and beyond_ready else 0)
-    return busy / need.demand if need.demand and busy > available else Fraction()
+    if not largest.demand or busy <= largest.resting.get(cluster, 0):
+        return 0
+    return ceil(busy * GUESS_ERROR * need_of(fleet, application, workload).demand / largest.demand)
 
 
-def scaled_up_places(plan: Plan) -> set[tuple[ApplicationName, ClusterName]]:
-    """The places that this plan scales up because they fail under their load."""
-    parts = (part for part in plan.applications if part.left_out is None)
-    return {
-        (part.application, row.cluster) for part in parts for row in part.placements if row.rule == "overload"
-    }
+def plan_rise(
+    snapshot: Snapshot, policy: Policy, request: PlanRequest, counts: Mapping[WorkloadPlace, int]
+) -> Plan:
+    """The request's sources are the clusters in which requests fail. They keep their clients, and get these counts."""
+
+    def goals(
+        fleet: FleetView, application: Application, workload: Workload, _: FleetCapacity
+    ) -> dict[ClusterName, int]:
+        return {
+            cluster: counts.get((application.name, cluster, workload.ref), 0) for cluster in fleet.sources
+        }
+
+    reason = f"requests fail in {', '.join(request.sources)}, which may need more replicas for its load"
+    return _plan_additions(view_fleet(snapshot, policy, request), goals, RiseRule.RISE, reason)
 
 
-# -- the plans ---------------------------------------------------------------------------------------------------------
+def plan_take_back(
+    snapshot: Snapshot, policy: Policy, request: PlanRequest, counts: Mapping[WorkloadPlace, int]
+) -> Plan:
+    """Lowers the request's sources to these counts, but never below their baseline."""
+    fleet, parts, rule = view_fleet(snapshot, policy, request), [], RiseRule.TAKEN_BACK
+    for application in fleet.policy.applications:
+        if application.name not in request.applications:
+            continue
+        targets, build, steps = (
+            current_targets(fleet, application, frozenset()),
+            Builder(application=application.name),
+            [],
+        )
+        lowered = set()
+        for target in targets.values():
+            for cluster in fleet.sources & target.goal.keys():
+                if (count := counts.get((application.name, cluster, target.ref))) is not None:
+                    target.goal[cluster] = min(
+                        target.goal[cluster], max(count, target.replicas.at(cluster).resting)
+                    )
+                    lowered.add((cluster, target.ref))
+            for change in changes_of(fleet, target):
+                if change.shrinks and (change.cluster, target.ref) in lowered:
+                    steps += shrink_steps(build, change, (), REASONS[rule])
+        demand, capacity = capacity_of(fleet, application, targets)
+        plan = ApplicationPlan(
+            application=application.name,
+            mode=application.mode,
+            placements=rows_with_rule(fleet, targets, lowered, rule),
+            demand=demand,
+            capacity_after=capacity,
+        )
+        parts.append(split_large_steps(fleet, ApplicationSteps(plan=plan, steps=tuple(steps))))
+    return _assemble(
+        fleet, parts, f"{', '.join(request.sources)} gives back the replicas that were added for its failures"
+    )
 
 
-def plan_for_overloaded(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
-    """The request's sources are the clusters that fail under their load. They keep their clients, and get the replicas."""
-    reason = f"{', '.join(request.sources)} needs more replicas for its load"
-    return _plan(view_fleet(snapshot, policy, request), _overloaded_goals, "overload", reason)
-
-
-def _overloaded_goals(
-    fleet: FleetView, application: Application, workload: Workload, _: FleetCapacity
-) -> dict[ClusterName, int]:
-    need, goals = need_of(fleet, application, workload), {}
-    if need.each or workload.has_single_writer(by_volume=workload.ref in fleet.with_single_volume):
-        return {}
-    for cluster, share in fleet.once(overloaded_shares, application).items():
-        # The overload may fail the cluster's own probe, which would rule it out as a target for replacements.
-        runs = fleet.serves(cluster) or fleet.kind(cluster) is VerdictKind.DATA_PLANE_DOWN
-        cordoned = cordon_of(fleet.entries[cluster], fleet.snapshot.cordons) is not None
-        if cluster in fleet.sources and runs and fleet.fresh(cluster) and not cordoned:
-            goals[cluster] = ceil(share * need.demand)
-    return goals
+def rows_with_rule(
+    fleet: FleetView,
+    targets: Targets,
+    places: Collection[tuple[ClusterName, WorkloadRef]],
+    rule: RiseRule | None,
+) -> tuple[Placement, ...]:
+    """The placement rows of the targets. Those of `places` get the rule."""
+    rows = (
+        row
+        for target in targets.values()
+        for row in placement_rows(fleet, target)
+        if row.cluster in target.goal
+    )
+    return tuple(
+        replace(row, rule=rule.value, reason=REASONS[rule])
+        if rule and (row.cluster, row.workload) in places
+        else row
+        for row in rows
+    )
 
 
 def plan_for_redirected(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
     """The request's sources are the clusters that the provider withholds, although they pass their probes."""
     reason = f"the DNS provider's health checks fail for {', '.join(request.sources)}"
-    return _plan(view_fleet(snapshot, policy, request), _redirected_goals, "clients", reason)
+    return _plan_additions(view_fleet(snapshot, policy, request), _redirected_goals, REDIRECTED, reason)
 
 
 def _redirected_goals(
@@ -164,13 +186,17 @@ def _redirected_goals(
     }
 
 
-def _plan(fleet: FleetView, goals: Goals, rule: str, reason: str) -> Plan:
-    request, generation, capacity = fleet.request, fleet.policy.generation, FleetCapacity(fleet)
-    parts = []
+def _plan_additions(fleet: FleetView, goals: Goals, rule: str, reason: str) -> Plan:
+    request, capacity, parts = fleet.request, FleetCapacity(fleet), []
     for application in sorted(fleet.policy.applications, key=lambda application: application.tier):
         if application.name in request.applications:
             resizes = list(_additions(fleet, application, goals, capacity, REASONS[rule]))
-            parts.append(_part(fleet, application, resizes, rule))
+            parts.append(_part(fleet, application, resizes, str(rule)))
+    return _assemble(fleet, parts, reason)
+
+
+def _assemble(fleet: FleetView, parts: Sequence[ApplicationSteps], reason: str) -> Plan:
+    request, generation = fleet.request, fleet.policy.generation
     plans, steps = tuple(part.plan for part in parts), tuple(step for part in parts for step in part.steps)
     concerned = fleet.sources.union(row.cluster for plan in plans for row in plan.placements)
     verdicts = tuple((name, fleet.kind(name)) for name in sorted(concerned))
@@ -232,7 +258,9 @@ def _part(fleet: FleetView, application: Application, resizes: list[Resize], rul
     # An overloaded cluster lacks what it gets. A withheld one has lost the use of its replicas.
     added = sum(resize.after - resize.before for resize in resizes)
     lost = (
-        added if rule == "overload" else sum(row.before for row in placements if row.cluster in fleet.sources)
+        added
+        if rule == RiseRule.RISE
+        else sum(row.before for row in placements if row.cluster in fleet.sources)
     )
     plan = ApplicationPlan(
         application=application.name,

@@ -1,6 +1,7 @@
 """Decides whether a failing address should leave DNS now. The harm check then says whether fewer requests would fail."""
 
 from collections.abc import Collection
+from fractions import Fraction
 from math import inf
 
 from failover.model.ids import ClusterName
@@ -10,8 +11,10 @@ from failover.model.values import replace, value_type
 from failover.planner.clients.estimate import estimate
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.ready_threshold import REPLICA_WAIT_S
+from failover.planner.clients.replica_load import AFTER_OVERLOAD, ReplicaLoad
 from failover.planner.suspensions.situation import (
     CLEARLY_TIMES,
+    RECOVERY_S,
     AddressPlace,
     AddressSituation,
     failing_share,
@@ -19,8 +22,10 @@ from failover.planner.suspensions.situation import (
 
 FADING_S = 60.0
 """The errors of an overload stay in the measurements for this long after its clients have left."""
-RECOVERY_S = 30.0
-"""About how long collapsed replicas need once their overload has ended."""
+SCALING_S = 5.0
+"""From the decision to add pods until the cluster has created them."""
+SURGE_MAX = 3
+"""A failing cluster's clients are taken to send at most this multiple of their usual requests."""
 QUICK_START_S = 10.0
 """The clients of a dead address do not wait for pods that start within this time."""
 
@@ -73,12 +78,20 @@ def decide_leaving(
             cause=SuspensionWaitCause.COMPARING,
             sentence="the checks have not shown that it is dead, or worse than the other clusters",
         )
-    if _may_be_overloaded(situation, place, times):
+    going = {place.cluster, *leaving}
+    # Collapsed replicas recover only without their clients, so they get that relief as soon as others can give it.
+    gets_relief = finding.dead and _others_carry(situation, going, surge=1.0, load=AFTER_OVERLOAD)
+    if _may_be_overloaded(situation, place, times) and not gets_relief:
         return SuspensionWait(
             cause=SuspensionWaitCause.OVERLOADED,
             sentence="it has taken over another cluster's clients, and may merely be overloaded",
         )
-    until = times.found_mono + head_start_s(situation, {place.cluster, *leaving}, dead=finding.dead)
+    if place.awaits_rise and not _may_leave_before_rise(situation, place, going, dead=finding.dead):
+        return SuspensionWait(
+            cause=SuspensionWaitCause.OVERLOADED,
+            sentence="it gets more replicas first: if it fails under its load, so would the other clusters",
+        )
+    until = times.found_mono + head_start_s(situation, going, dead=finding.dead)
     if until > situation.now.mono:
         return SuspensionWait(
             cause=SuspensionWaitCause.REPLICAS,
@@ -122,6 +135,51 @@ def _may_be_overloaded(situation: AddressSituation, place: AddressPlace, times: 
     return False
 
 
+def _may_leave_before_rise(
+    situation: AddressSituation, place: AddressPlace, leaving: Collection[ClusterName], *, dead: bool
+) -> bool:
+    """Whether the clients can move although the cause of their errors may be their own number."""
+    if situation.load_is_high:
+        return False
+    # Nothing measures the load of a dead endpoint, and most of those have crashed.
+    return dead or _others_carry(situation, leaving, surge=_surge_of(situation, place))
+
+
+def _surge_of(situation: AddressSituation, place: AddressPlace) -> float:
+    """The multiple of their usual requests that the place's clients send, if its errors are an overload.
+
+    For example, replicas at a usual load of 80 % that fail a fifth have a load of 1 / (1 - 0.2) = 125 %, or 1.56 times the usual.
+    """
+    predicted = situation.outlook.now().clusters.get(place.cluster)
+    if predicted is None or not predicted.load or place.failing >= 1:
+        return 1.0
+    return max(1.0, min(SURGE_MAX, 1 / (1 - place.failing) / float(predicted.load)))
+
+
+def _others_carry(
+    situation: AddressSituation,
+    leaving: Collection[ClusterName],
+    *,
+    surge: float,
+    load: ReplicaLoad | None = None,
+) -> bool:
+    """Whether the ready replicas of the other clusters carry all clients, if those who move send `surge` times as much."""
+    outlook = situation.outlook
+    shares = outlook.without(leaving)
+    divisions = [
+        {
+            cluster: share + (share - outlook.shares[cluster]) * Fraction(surge - 1)
+            for cluster, share in division.items()
+        }
+        for division in outlook.clients.divisions(shares, outlook.usual_shares)
+    ]
+    supplies = [
+        replace(supply, load=load or supply.load) for supply in outlook.supplies(shares, outlook.ready)
+    ]
+    predicted = estimate(divisions, supplies, {}).clusters
+    return bool(predicted) and not any(cluster.overloaded for cluster in predicted.values())
+
+
 def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], *, dead: bool) -> float:
     """How long after the request for new pods these addresses may leave, so that replicas which might collapse are spared.
 
@@ -129,8 +187,12 @@ def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], 
     straight line from `before` to `after`, and passes 1 after the part (1 - before) / (after - before) of the TTL. The new pods
     must be ready by then.
 
-    For example, the load would rise from 0.8 to 1.2, which takes it past 1 after half of a TTL of 60 s. If pods need 50 s, the
-    address leaves after 20 s. The wait is at most `REPLICA_WAIT_S`, and ends once the policy's `floor` is ready.
+    A measured start is only a sample, and being late costs the more, the higher the load. So half of the overload is added to it.
+
+    For example, the load would rise from 0.8 to 1.2, which takes it past 1 after half of a TTL of 60 s. If pods need 50 s, they
+    count as ready after 50 * 1.1 + 5 = 60 s, and the address leaves after 30 s.
+
+    The wait is at most `REPLICA_WAIT_S`, and ends once the policy's `floor` is ready.
     """
     outlook, wait_s = situation.outlook.cautious, 0.0
     shares = outlook.without(leaving)
@@ -148,10 +210,13 @@ def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], 
             before = supply.load_in(cluster, outlook.shares[cluster]) or 0
             if after.load is not None and after.overloaded:
                 bearable = (1 - before) / (after.load - before) if before < 1 < after.load < inf else 0
-                wait_s = max(wait_s, (start_s or REPLICA_WAIT_S) - float(bearable) * situation.ttl_s)
+                margin = 1 + min(1.0, float(after.load) - 1) / 2
+                ready_after_s = start_s * margin + SCALING_S if start_s else REPLICA_WAIT_S
+                wait_s = max(wait_s, ready_after_s - float(bearable) * situation.ttl_s)
     wait_s = min(REPLICA_WAIT_S, wait_s)
     # A collapse costs the other clients until an undo has reached them and the replicas have recovered. With a short TTL and
     # slow pods, that is less than the wait costs for certain.
     failing = failing_share([place for place in situation.places if place.clients])
-    is_worth_trying = failing * wait_s > (1 - failing) * (situation.ttl_s + RECOVERY_S)
+    gain = failing - float(situation.outlook.with_shares(shares).failing)
+    is_worth_trying = gain * wait_s > (1 - failing) * (situation.ttl_s + RECOVERY_S)
     return 0.0 if is_worth_trying and not situation.application.load.collapses else wait_s

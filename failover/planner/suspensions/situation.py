@@ -14,6 +14,8 @@ from failover.planner.clients.outlook import Outlook
 
 MEASURING_S = 90.0
 """Checks and Prometheus need up to this long to measure a partial failure."""
+RECOVERY_S = 30.0
+"""About how long collapsed replicas need once their overload has ended."""
 CLEARLY_TIMES = 1.5
 """Clients move only from clusters that fail at least this many times as often."""
 
@@ -35,6 +37,8 @@ class AddressPlace:
     """The latest one, which may have ended."""
     absence: Suspension | None = None
     """Set while automation keeps the address out, or at less than its weight. An evacuation is described like a suspension."""
+    awaits_rise: bool = False
+    """It has been given more replicas, and it is too early to tell whether they end its errors."""
 
     @property
     def finding(self) -> FailureEvidence | None:
@@ -59,6 +63,8 @@ class AddressSituation:
     pod_start_s: Mapping[WorkloadRef, float] = field(default_factory=dict)
     adaptive: bool = True
     """False once the policy has stopped asking for it. Suspended addresses then still return."""
+    load_is_high: bool = False
+    """More replicas have just ended the errors in some cluster, so clients send more requests than any figure says."""
 
     @property
     def watch_s(self) -> float:

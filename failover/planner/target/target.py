@@ -9,6 +9,7 @@ import heapq
 from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
+from datetime import timedelta
 from math import ceil
 
 from failover.model.ids import ClusterName
@@ -29,6 +30,8 @@ from failover.planner.presence import Presence, presence_in
 from failover.planner.target.baseline import WorkloadReplicas, baseline_of
 from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.together.groups import Group, group_by_workload, runs_in_each
+
+SURGE_MAY_LAST = timedelta(hours=1)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -287,6 +290,8 @@ def remove_replacements(
     weights = client_weights(fleet, application, target)
     kept = Counter(takeover_of(fleet, application, target, reached))
     kept |= Counter(usual_minimums(fleet, application, target.workload, rows.resting))
+    if fleet.returns:
+        kept |= Counter(_risen_replicas(fleet, application, target))
     if target.has_absent_baseline:
         need = need_of(fleet, application, target.workload)
         returning = failback_clusters(fleet).intersection(reached)
@@ -310,6 +315,15 @@ def remove_replacements(
             weights,
             kept,
         )
+
+
+def _risen_replicas(fleet: FleetView, application: Application, target: Target) -> dict[ClusterName, int]:
+    """The replicas that a failback leaves for a removal in watched steps, because a rise has lately ended errors."""
+    snapshot, name = fleet.snapshot, application.name
+    failed = (snapshot.failed_counts.get((name, cluster, target.ref)) for cluster in target.goal)
+    if not any(count and snapshot.now.wall - count.at < SURGE_MAY_LAST for count in failed):
+        return {}
+    return {cluster: count for cluster, count in target.goal.items() if (name, cluster) in snapshot.risen}
 
 
 def client_weights(fleet: FleetView, application: Application, target: Target) -> Mapping[ClusterName, float]:

@@ -1,0 +1,261 @@
+"""Watches the clusters in which requests fail, and asks `planner/overload/` which of them get more replicas."""
+
+from collections.abc import Collection, Mapping
+from fractions import Fraction
+from math import ceil, inf
+
+from failover.controller.automation.address_situation import pod_start_times
+from failover.controller.decisions.addresses import fleet_as_sent
+from failover.controller.state.context import Context
+from failover.execution.runs.rises import RiseEntry, standing_rise
+from failover.model.ids import ApplicationName, ClusterName
+from failover.model.overloads import RiseRule
+from failover.model.policy import Application, Mode, WorkloadRef
+from failover.model.service import ApplicationPlace, FailureCause, ServiceHealth, ServiceReader
+from failover.model.suspensions import AddressReason
+from failover.model.values import replace
+from failover.model.verdict import VerdictKind
+from failover.planner.clients.needs import outlook_of
+from failover.planner.clients.outlook import Outlook
+from failover.planner.fleet_view import FleetView
+from failover.planner.moves.scale_up import WATCH_S, replicas_for_rate, workloads_that_may_rise
+from failover.planner.overload.judging import judge_rise, settling_s
+from failover.planner.overload.rising import RiseDecision, decide_rises
+from failover.planner.overload.situation import (
+    Errors,
+    Outcome,
+    OverloadPlace,
+    OverloadSituation,
+    Replicas,
+    Rise,
+)
+from failover.planner.target.fleet_capacity import FleetCapacity
+
+DECIDE_EVERY_S = 2.0
+"""A cluster that begins to fail is decided at once, and the others at this pace: it takes a view of the whole fleet."""
+REST_FACTOR = 10.0
+RISE_JUDGED_S = 1800.0
+"""An older rise is no longer an answer to the present errors."""
+REQUESTS_MIN = 20
+"""Fewer requests do not tell whether errors have fallen by a third."""
+
+
+class OverloadWatch:
+    """`decisions`: by application, as of the last `keep_up`. The rises are kept in `Context.rises`."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self.decisions: dict[ApplicationName, RiseDecision] = {}
+        self.overloaded: dict[ApplicationName, Collection[ClusterName]] = {}
+        """The clusters that fail under other clusters' clients."""
+        self._watched: set[ApplicationPlace] = set()
+        self._next_decision = self._rests_until = -inf
+        self._ready: dict[ApplicationPlace, tuple[int, float]] = {}
+        """The ready replicas of each watched place, and when they last grew."""
+
+    def keep_up(self, failing: Mapping[ApplicationPlace, ServiceHealth]) -> None:
+        context, began = self._context, self._context.now().mono
+        watched = self._places_to_watch(failing)
+        is_due = began >= self._next_decision or watched != self._watched
+        if began < self._rests_until or not is_due:
+            return
+        self._watched, self.decisions, self.overloaded = watched, {}, {}
+        names = {name for name, _ in watched}
+        self._ready = {place: seen for place, seen in self._ready.items() if place[0] in names}
+        applications = [
+            application
+            for application in context.policy.applications
+            if application.name in names and application.mode is Mode.AUTO
+        ]
+        if applications:
+            fleet = fleet_as_sent(context)
+            capacity = FleetCapacity(fleet)
+            for application in applications:
+                self._decide(fleet, capacity, application)
+        ended = context.now().mono
+        self._next_decision, self._rests_until = ended + DECIDE_EVERY_S, ended + REST_FACTOR * (ended - began)
+
+    def _places_to_watch(self, failing: Mapping[ApplicationPlace, ServiceHealth]) -> set[ApplicationPlace]:
+        """Those that fail, are suspended, or have a rise. A lost cluster takes no replicas, and would only cost time."""
+        context, history = self._context, self._context.history
+        rises = {}
+        for place, entries in history.rises.items():
+            if rise := self._latest_rise(place, entries):
+                rises[place] = rise
+        context.rises = rises
+        places = {place for place, health in failing.items() if health.failure_for(ServiceReader.RISE)}
+        places |= {suspension.place for suspension in history.suspensions.values() if suspension.active}
+        places |= {
+            place for place, rise in rises.items() if rise.outcome not in (Outcome.HELPED, Outcome.NEEDLESS)
+        }
+        verdicts = context.judgement.verdicts
+        lost = {
+            verdict.subject.cluster
+            for verdict in verdicts
+            if verdict.kind is VerdictKind.DOWN and not verdict.subject.application
+        }
+        return {place for place in places if place[1] not in lost}
+
+    def _latest_rise(self, place: ApplicationPlace, entries: Mapping[RiseRule, RiseEntry]) -> Rise | None:
+        if (entry := standing_rise(entries)) is None:
+            return None
+        opened_mono = self._mono_of(entry)
+        if self._context.now().mono - opened_mono > RISE_JUDGED_S:
+            return None
+        if (known := self._context.rises.get(place)) and known.run == entry.run:
+            return known
+        return Rise(
+            run=entry.run,
+            opened_mono=opened_mono,
+            before={row.workload: row.before for row in entry.rows},
+            after={row.workload: row.after for row in entry.rows},
+            ready_before={row.workload: min(row.ready, row.before) for row in entry.rows},
+        )
+
+    def _mono_of(self, entry: RiseEntry | None) -> float:
+        now = self._context.now()
+        return -inf if entry is None else now.mono - (now.wall - entry.at).total_seconds()
+
+    def _decide(self, fleet: FleetView, capacity: FleetCapacity, application: Application) -> None:
+        context = self._context
+        outlook = outlook_of(fleet, application)
+        situation = OverloadSituation(
+            places=tuple(
+                self._place(fleet, capacity, application, outlook, name) for name in application.clusters
+            ),
+            now_mono=context.now().mono,
+            start_s=max(dict(pod_start_times(fleet, application)).values(), default=None),
+        )
+        places = []
+        for place in situation.places:
+            rise = place.rise and judge_rise(situation, place, place.rise)
+            if place.rise is not None and rise is not None:
+                context.rises[application.name, place.cluster] = rise
+                if rise.outcome is Outcome.HELPED and place.rise.outcome is not Outcome.HELPED:
+                    self._remember(application.name, place.cluster, rise, outlook)
+            places.append(replace(place, rise=rise))
+        self.decisions[application.name] = decide_rises(replace(situation, places=tuple(places)))
+        self.overloaded[application.name] = outlook.overloaded()
+
+    def _remember(
+        self, application: ApplicationName, cluster: ClusterName, rise: Rise, outlook: Outlook
+    ) -> None:
+        predicted = outlook.now().clusters.get(cluster)
+        for ref, replicas in rise.ready_before.items():
+            if predicted and replicas:
+                self._context.failed_counts.note(
+                    (application, cluster, ref),
+                    replicas=replicas,
+                    share=float(predicted.clients),
+                    now=self._context.now().wall,
+                )
+
+    def _place(
+        self,
+        fleet: FleetView,
+        capacity: FleetCapacity,
+        application: Application,
+        outlook: Outlook,
+        cluster: ClusterName,
+    ) -> OverloadPlace:
+        context, place = self._context, (application.name, cluster)
+        entries, rise = context.history.rises.get(place, {}), context.rises.get(place)
+        health, suspension = fleet.snapshot.services.get(place), fleet.snapshot.suspensions.get(place)
+        is_suspended = suspension is not None and suspension.active and not suspension.percent
+        replicas = {}
+        if place in self._watched:
+            share = _share_to_serve(outlook, cluster, is_suspended=is_suspended)
+            replicas = self._replicas(fleet, capacity, application, outlook, cluster, share)
+        ready = sum(own.ready for own in replicas.values())
+        known_ready, grew_mono = self._ready.get(place, (ready, -inf))
+        self._ready[place] = ready, context.now().mono if ready > known_ready > 0 else grew_mono
+        has_clients = (
+            cluster in outlook.shares if outlook.clients.known else health is None or health.has_clients
+        )
+        return OverloadPlace(
+            cluster=cluster,
+            replicas=replicas,
+            has_clients=has_clients,
+            errors=self._errors(place, health, rise) if health else None,
+            rise=rise,
+            has_extra_clients=outlook.has_extra_clients(cluster),
+            is_suspended=is_suspended,
+            has_relapsed=bool(
+                suspension and suspension.relapses and suspension.cause is AddressReason.OUTLIER
+            ),
+            is_lossy=cluster in context.checks.logs.lossy_clusters(context.now().mono)
+            or not fleet.probes.answers(cluster),
+            is_claimed=self._is_claimed(application, cluster),
+            grew_mono=self._ready[place][1],
+            taken_back_mono=self._mono_of(entries.get(RiseRule.TAKEN_BACK)),
+        )
+
+    def _replicas(
+        self,
+        fleet: FleetView,
+        capacity: FleetCapacity,
+        application: Application,
+        outlook: Outlook,
+        cluster: ClusterName,
+        share: Fraction,
+    ) -> dict[WorkloadRef, Replicas]:
+        step = self._context.history.rises.get((application.name, cluster), {}).get(RiseRule.STEP_DOWN)
+        is_watched = self._context.now().mono - self._mono_of(step) < 2 * WATCH_S
+        before_step = {row.workload: row.before for row in step.rows} if step and is_watched else {}
+        replicas = {}
+        for workload, state, most in workloads_that_may_rise(fleet, application, cluster):
+            need = outlook.needs[workload.ref]
+            replicas[workload.ref] = Replicas(
+                asked=max(state.asked, self._context.observed.requested_replicas(cluster, workload.ref) or 0),
+                ready=min(state.ready, state.wanted),
+                baseline=need.resting.get(cluster, 0),
+                for_clients=ceil(share * need.demand),
+                for_rate=replicas_for_rate(fleet, application, workload, cluster),
+                most=most,
+                has_room=capacity.places(cluster, workload, state) > 0,
+                before_step=before_step.get(workload.ref, 0),
+            )
+        return replicas
+
+    def _errors(self, place: ApplicationPlace, health: ServiceHealth, rise: Rise | None) -> Errors | None:
+        failure = health.failure_for(ServiceReader.RISE)
+        if failure is None:
+            return None
+        now = self._context.now().mono
+        errors = Errors(
+            share=float(health.measured_share),
+            since_mono=now if health.since_mono is None else health.since_mono,
+            recent=failure.recent,
+            outlier=health.outlier,
+            averaged=failure.cause is FailureCause.TRAFFIC,
+        )
+        if rise is None or now < rise.ready_mono + settling_s(errors):
+            return errors
+        if errors.averaged:
+            return replace(errors, share_since_ready=errors.share)
+        tally = self._context.checks.tally_since(*place, rise.ready_mono)
+        return replace(errors, share_since_ready=tally.share) if tally.among >= REQUESTS_MIN else errors
+
+    def _is_claimed(self, application: Application, cluster: ClusterName) -> bool:
+        """Whether a failover waits for capacity for another application, which may run in this cluster."""
+        waiting = {
+            refusal.application
+            for refusals in self._context.refusals.values()
+            for refusal in refusals
+            if refusal.code == "no-target" and refusal.application != application.name
+        }
+        return any(
+            other.name in waiting and other.tier <= application.tier and cluster in other.clusters
+            for other in self._context.policy.applications
+            if waiting
+        )
+
+
+def _share_to_serve(outlook: Outlook, cluster: ClusterName, *, is_suspended: bool) -> Fraction:
+    """The largest share of the clients that the cluster may have. For a suspended one, that which keeps it from returning."""
+    if not is_suspended:
+        predicted = outlook.now().clusters.get(cluster)
+        return predicted.clients if predicted else Fraction()
+    shares = outlook.with_returned({cluster: 100})
+    returned = outlook.cautious.with_shares(shares).clusters.get(cluster)
+    return returned.clients if returned and returned.overloaded else Fraction()
