@@ -141,9 +141,16 @@ def reachable_percent(percent: int, *, has_weights: bool) -> int:
 
 
 def why_not_adaptive(
-    application: Application, single_by_volume: Collection[WorkloadRef] = ()
+    application: Application, single_by_volume: Collection[WorkloadRef] = (), *, writers_stay: bool = False
 ) -> Refusal | None:
-    """Why automation never suspends this application's addresses, or None. The code is `mode` if only the mode is in the way."""
+    """Why automation never suspends this application's addresses, or None. The code is `mode` if only the mode is in the way.
+
+    `writers_stay`: the question is about a return of clients that moves no single writer.
+    """
+    has_writer = any(
+        workload.has_single_writer(by_volume=workload.ref in single_by_volume)
+        for workload in application.workloads
+    )
     name, code = application.name, "not-adaptive"
     if is_database_part(name):
         sentence = "the DNS name of a database follows only its writer"
@@ -151,7 +158,7 @@ def why_not_adaptive(
         sentence = f"application {name} does not have `traffic: adaptive`"
     elif application.beside is not None:
         sentence = f"application {name} is served only beside the writer of database {application.beside}"
-    elif any(one.has_single_writer(by_volume=one.ref in single_by_volume) for one in application.workloads):
+    elif has_writer and not writers_stay:
         sentence = f"application {name} has a single writer"
     elif not application.dns:
         sentence = f"application {name} has no DNS name"

@@ -20,8 +20,8 @@ from failover.planner.clients.delisted import delisted_clusters, takeover_replic
 from failover.planner.clients.minimums import raise_to_minimums, within_maximums
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import service
+from failover.planner.clients.sizing import PROVEN_LOAD, Purpose, replicas_needed, usual_load
 from failover.planner.clients.usual_demand import usual_demand
-from failover.planner.clients.usual_load import least_replicas, usual_load
 from failover.planner.desired.overload import loads_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.claim_retention import kept_replicas_notes
@@ -225,7 +225,8 @@ def _least_for_clients(
 ) -> tuple[dict[ClusterName, int], dict[ClusterName, int]]:
     """Returns the replicas below which each cluster is overloaded afterwards, and how many of its running replicas it keeps.
 
-    For example, two clusters with 6 replicas each get half of the clients each. Weights of 5 and 1 leave them 8 and 4, not 10 and 2.
+    For example, two clusters with 6 replicas each get half of the clients each. Weights of 5 and 1 leave them as they are. If the
+    policy states a low load, they give 7 and 5.
     """
     application, clients = case.application, clients_in(fleet, case.application)
     running = {name: one.state.wanted for name, one in rows.items()}
@@ -239,11 +240,15 @@ def _least_for_clients(
     at_baseline = service(clients, need, need.resting, floor=application.floor)
     usual = need.usual or {name: count for name, count in at_baseline.ready.items() if count}
     demand = usual_demand(clients, need, at_baseline, usual)
-    least = {name: least_replicas(application, share * demand) for name, share in shares.items()}
+    proven = usual_demand(clients, replace(need, load=PROVEN_LOAD), at_baseline, usual)
+    least = {
+        name: replicas_needed(application, share * demand, Purpose.PLANNED, proven=share * proven)
+        for name, share in shares.items()
+    }
     takeover = takeover_replicas(fleet, application, case.workload, shares)
     return within_maximums(case.workload, least), {
         name: count
-        if count < least_replicas(application, now.needed.get(name, Fraction()))
+        if count < replicas_needed(application, now.needed.get(name, Fraction()))
         else min(count, max(least.get(name, 0), takeover.get(name, 0)))
         for name, count in running.items()
     }

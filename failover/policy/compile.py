@@ -58,6 +58,7 @@ from failover.model.zones import (
 from failover.policy.database_document import compile_database
 from failover.policy.documents import (
     ApplicationDocument,
+    ApplicationSpec,
     DatabaseDocument,
     DNSDocument,
     DNSZoneDocument,
@@ -398,7 +399,7 @@ def _application(item: Parsed, index: FleetIndex, of_manifests: Iterable[Workloa
         ),
         floor=spec.floor,
         on_shortage=OnShortage(spec.on_shortage),
-        traffic=TrafficOrder(spec.traffic),
+        traffic=_traffic_order(spec),
         moves_on_after_s=spec.moves_on_after,
         resumes_cron_jobs_when_silent=spec.resume_cron_jobs == "when-silent",
         data_probe=_probe(item, spec.probe) if spec.probe is not None else None,
@@ -542,3 +543,14 @@ def _user(item: Parsed) -> User:
         break_glass=spec.break_glass,
         applications=tuple(spec.applications),
     )
+
+
+def _traffic_order(spec: ApplicationSpec) -> TrafficOrder:
+    """The stated order, or else `adaptive` wherever automation may act on it."""
+    if spec.traffic is not None:
+        return TrafficOrder(spec.traffic)
+    follows_data = any(use.beside for use in spec.databases) or any(
+        step.precedes_clients for step in spec.steps
+    )
+    is_allowed = spec.mode == "auto" and bool(spec.dns) and not follows_data
+    return TrafficOrder.ADAPTIVE if is_allowed else TrafficOrder.AFTER_CAPACITY

@@ -309,12 +309,13 @@ class ApplicationSpec(Document):
         None,
         description="Required. What to do if the other clusters lack capacity: `partial` moves what fits, `hold` moves nothing unless the `floor` fits, `shed` scales down lower-priority applications (see `tier`) as far as this one's clients need.",
     )
-    traffic: Literal["after-capacity", "first", "adaptive"] = Field(
-        "after-capacity",
+    traffic: Literal["after-capacity", "first", "adaptive"] | None = Field(
+        None,
         description="When an evacuation changes DNS: `after-capacity` waits until enough replicas "
         "are ready elsewhere, and `first` changes DNS at once. `adaptive` evacuates like `after-capacity`; in mode `auto` "
-        "it also suspends a failing cluster's address, restores it when the cluster has recovered, and scales up a "
-        "cluster that fails under its load.",
+        "it also suspends a failing cluster's address, and restores it when the cluster has recovered. The default is "
+        "`adaptive` in mode `auto`, unless the application is `beside` a database or has a step that clients must not "
+        "overtake. Otherwise it is `after-capacity`.",
     )
     moves_on_after: Duration = Field(
         90.0,

@@ -135,6 +135,12 @@ class StepDocument(Document):
     )
 
     @property
+    def precedes_clients(self) -> bool:
+        """Whether clients must wait for the step when a cluster fails or returns. Only a run moves them in a drain."""
+        holds_move = self.at == "promote" or (self.at == "before" and self.on_failure == "stop")
+        return holds_move and ("failover" in self.during or "failback" in self.during)
+
+    @property
     def template(self) -> JobTemplate | None:
         return template_of(self.job) if self.job else None
 

@@ -5,10 +5,12 @@ from collections.abc import Iterator
 from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.return_rules import automatic_moves, relapses_of
+from failover.health.service.suspension import FOLLOW_S
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, WorkloadRef
 from failover.model.suspensions import AddressReason, Suspension, why_not_adaptive
 from failover.model.values import replace
+from failover.model.verdict import SignalState
 from failover.planner.clients.needs import outlook_of
 from failover.planner.desired.versions import why_other_version
 from failover.planner.fleet_view import FleetView
@@ -39,6 +41,7 @@ def address_situation(context: Context, fleet: FleetView, application: Applicati
                 other_version=why_other_version(fleet, application, cluster) if absence else "",
                 suspension=guards.suspensions.get((application.name, cluster)),
                 absence=absence,
+                was_lost=_was_lost(context, cluster),
                 awaits_rise=cluster in rises and rises[cluster].is_pending,
             )
         )
@@ -52,6 +55,14 @@ def address_situation(context: Context, fleet: FleetView, application: Applicati
         load_is_high=any(rise.shows_high_load(guards.now.mono) for rise in rises.values()),
         adaptive=not why_not_adaptive(application, guards.single_by_volume),
     )
+
+
+def _was_lost(context: Context, cluster: ClusterName) -> bool:
+    logs, now, verdict = context.checks.logs, context.now().mono, context.judgement.of_cluster(cluster)
+    is_dead = logs.dead((cluster, ""), now) is not None
+    if is_dead:
+        return verdict is None or verdict.control.state is not SignalState.UP
+    return now - logs.revived_mono((cluster, "")) < FOLLOW_S
 
 
 def _absence(application: Application, cluster: ClusterName, guards: GuardContext) -> Suspension | None:

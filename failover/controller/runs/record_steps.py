@@ -37,6 +37,7 @@ from failover.execution.guards.harm_rules import may_harm
 from failover.execution.guards.owned_names import unmanaged_record_sets
 from failover.execution.guards.record_rules import needs_ready_replicas, waits_for_floor
 from failover.execution.guards.rules import refuse
+from failover.execution.journal.suspended import is_overtaken
 from failover.execution.runs.address_runs import records_sent_since, zone_steps
 from failover.execution.runs.step_gate import ATTEMPTS_MAX, could_go_since
 from failover.execution.runs.step_machine import Attempt, Observe, ReadBack
@@ -61,6 +62,7 @@ from failover.model.records import (
     ZoneState,
 )
 from failover.model.steps import ChangeRecordsStep, Step
+from failover.model.suspensions import AddressReason
 from failover.model.values import replace
 from failover.planner.records.suspended_values import concurrent, rebased
 
@@ -384,6 +386,9 @@ class RecordSteps:
         context = self._context
         progress = run.steps[step.id]
         answers = await zone.verify(self._expected(run, step))
+        if reversed_ := self._refuse_if_reversed(run, step):
+            await context.append([(run.id, StepFailed(step=step.id, refusal=reversed_))])
+            return
         now = context.now().wall
         answers = self._with_lags(run, step, answers, (now - progress.since).total_seconds())
         verification = Verification(zone=step.zone, servers=answers, checked_at=now)
@@ -414,6 +419,17 @@ class RecordSteps:
             await context.append([(run.id, StepFailed(step=step.id, refusal=refusal))])
         else:
             await context.ports.clock.sleep(ANSWERED_EVERY_S if answered else VERIFY_EVERY_S)
+
+    def _refuse_if_reversed(self, run: Run, step: ChangeRecordsStep) -> Refusal | None:
+        """Once a later run has reversed a suspension or a restore, the name servers can no longer show that it was served."""
+        for change in run.plan.addresses.get(step.application, ()):
+            order, latest = change.order, self._context.history.suspensions.get(change.order.place)
+            if latest is None or not is_overtaken(run, latest) or latest.reason is AddressReason.MOVED:
+                continue
+            if bool(latest.percent) != bool(order.percent):
+                sentence = f"run {latest.run} reversed the change of the address of {order.cluster} before it was verified"
+                return refuse("stale-plan", sentence)
+        return None
 
     async def _fallbacks(self, run: Run, step: ChangeRecordsStep) -> tuple[Fallback, ...]:
         """Returns the routing records that the step disabled but that name servers still serve, or may still serve."""

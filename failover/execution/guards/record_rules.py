@@ -33,7 +33,7 @@ from failover.model.verdict import VerdictKind
 from failover.model.volumes import old_data_sentence
 from failover.model.zones import DNSName, Publish
 from failover.planner.clients.ready_threshold import with_floor_for_partial_outage
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import replicas_needed
 from failover.planner.databases.writer_steps import leads_to_a_member
 from failover.planner.records.addresses import dead_values
 from failover.planner.records.clients import standbys_of
@@ -494,7 +494,9 @@ def _is_shrinking_standby(entry: ClusterEntry, application: Application, run: Ru
 def _stays_far_below_baseline(entry: ClusterEntry, application: Application, run: Run) -> bool:
     """Whether the plan leaves a workload there with too few replicas for the clients of its baseline."""
     return any(
-        row.cluster == entry.name and row.own is not None and row.after < least_replicas(application, row.own)
+        row.cluster == entry.name
+        and row.own is not None
+        and row.after < replicas_needed(application, row.own)
         for part in run.plan.applications
         if part.application == application.name
         for row in part.placements

@@ -37,7 +37,9 @@ def return_refusals(
 ) -> Iterator[Refusal]:
     """Why automation may not return the application's clients to this cluster now."""
     name, region = application.name, situation.region_of(cluster)
-    if refusal := why_not_adaptive(application, situation.single_by_volume):
+    # The rule `single-writer` refuses a plan that would move one. Volumes and steps bind clients to their data.
+    writers_stay = not (application.restored_workloads or application.steps or application.together)
+    if refusal := why_not_adaptive(application, situation.single_by_volume, writers_stay=writers_stay):
         yield refusal
     own = [one for one in situation.history if name in one.applications]
     returns = [one for one in own if one.run_kind is RunKind.FAILBACK]

@@ -12,7 +12,7 @@ from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload
 from failover.planner.clients.floor import floor_replicas
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import replicas_needed
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.clients import Clients
 
@@ -68,7 +68,7 @@ def _has_foreign_address(fleet: FleetView, clients: Clients) -> bool:
 def takeover_minimum(application: Application, replicas: int) -> int:
     """How many of a cluster's `takeover_replicas` must run before the clients move. A low `floor` permits no overload."""
     return max(
-        ceil(floor_replicas(demand=replicas, floor=application.floor)), least_replicas(application, replicas)
+        ceil(floor_replicas(demand=replicas, floor=application.floor)), replicas_needed(application, replicas)
     )
 
 
@@ -112,7 +112,7 @@ def exceeds_maximums(fleet: FleetView, application: Application) -> bool:
         wanted = takeover_replicas(fleet, application, workload, homes)
         if any(
             rule.max_replicas is not None
-            and rule.max_replicas < least_replicas(application, wanted.get(rule.cluster, 0))
+            and rule.max_replicas < replicas_needed(application, wanted.get(rule.cluster, 0))
             for rule in workload.placement
         ):
             return True

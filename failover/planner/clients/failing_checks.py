@@ -15,7 +15,7 @@ from failover.model.steps import ObjectStep, ScaleStep
 from failover.model.team_steps import MoveKind, StepPlace
 from failover.model.values import replace
 from failover.planner.clients.needs import outlook_of
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import replicas_needed
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import failing_clusters, failing_while_away, last_resorts
 from failover.planner.records.moved_clients import moved_clients
@@ -164,7 +164,7 @@ def _missing_replicas(fleet: FleetView, part: ApplicationSteps) -> int:
     application = fleet.policy.application(plan.application)
     if not failing_while_away(fleet, application):
         return part.without_room
-    overloaded = part.starved or plan.capacity_after < least_replicas(application, plan.demand)
+    overloaded = part.starved or plan.capacity_after < replicas_needed(application, plan.demand)
     return max(1, part.without_room) if overloaded else 0
 
 

@@ -6,8 +6,8 @@ from fractions import Fraction
 from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload
 from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.sizing import PROVEN_LOAD, Purpose, replicas_needed, usual_load
 from failover.planner.clients.usual_demand import proven_demand
-from failover.planner.clients.usual_load import least_replicas, usual_load
 from failover.planner.fleet_view import FleetView
 
 Counts = Mapping[ClusterName, int]
@@ -27,14 +27,15 @@ def usual_minimums(
     if need.autoscaled or need.each or not (need.follows_names and clients.known):
         return {}
     shares = clients.baseline_shares(baseline)
-    demand = proven_demand(usual, shares, usual_load(application))
+    demands = [proven_demand(usual, shares, load) for load in (usual_load(application), PROVEN_LOAD)]
     if workload.released is not None and workload.released.replicas is not None:
-        demand = min(demand, Fraction(workload.released.replicas))
-    found = {
-        name: min(usual.get(name, 0), least_replicas(application, share * demand))
-        for name, share in shares.items()
-    }
-    return within_maximums(workload, found)
+        demands = [min(demand, Fraction(workload.released.replicas)) for demand in demands]
+    demand, proven = demands
+    minimums = {}
+    for name, share in shares.items():
+        needed = replicas_needed(application, share * demand, Purpose.PLANNED, proven=share * proven)
+        minimums[name] = min(usual.get(name, 0), needed)
+    return within_maximums(workload, minimums)
 
 
 def within_maximums(workload: Workload, counts: Counts) -> dict[ClusterName, int]:

@@ -11,11 +11,12 @@ from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, WorkloadRef
 from failover.model.ratios import product
-from failover.model.values import value_type
+from failover.model.values import replace, value_type
 from failover.model.verdict import SignalState
 from failover.planner.clients.estimate import Shares, Supply
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import Ready, service
+from failover.planner.clients.sizing import PROVEN_LOAD
 from failover.planner.clients.usual_demand import usual_demand
 from failover.planner.desired.names import has_current_inventory
 from failover.planner.desired.replica_drift import OverloadedCluster, baseline_reflects_load, may_be_rolling
@@ -64,18 +65,27 @@ def _load(fleet: FleetView, application: Application, target: Target) -> Load | 
         )
     in_order = (
         not overloaded
+        and not any(_requests_fail(fleet, application, name) for name in baseline_shares)
         and target.at_rest
         and found.shares == baseline_shares
         and all(serving.get(name) == baseline[name] for name in baseline_shares)
     )
     if not in_order or serving == usual:
         return Load(overloaded=overloaded, usual=usual)
-    same_load = (
-        sum(serving.values()) == sum(usual.values()) and usual_demand(clients, need, found, serving) == demand
+    # Counts that give some replica more clients than before have to prove themselves, whatever load is stated.
+    at_limit = replace(need, load=PROVEN_LOAD)
+    proven_before, proven_now = (
+        usual_demand(clients, at_limit, found, counts) for counts in (usual, serving)
     )
+    same_load = sum(serving.values()) == sum(usual.values()) and proven_now >= proven_before
     if same_load or need.autoscaled or _scaled_everywhere(usual, serving):
         return Load(overloaded=(), usual=serving)
     return Load(overloaded=(), usual=usual, unproven=serving)
+
+
+def _requests_fail(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    health = fleet.snapshot.services.get((application.name, cluster))
+    return health is not None and bool(health.measured_share)
 
 
 def _overloaded(

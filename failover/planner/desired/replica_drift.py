@@ -18,7 +18,7 @@ from failover.model.volumes import RETAIN_CLAIMS
 from failover.planner.clients.delisted import delisted_clusters
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import service
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import replicas_needed
 from failover.planner.desired.difference import DriftItem
 from failover.planner.desired.names import Duties, TrafficDuty
 from failover.planner.fleet_view import FleetView
@@ -122,7 +122,7 @@ def undersized_clusters(
         needs = service(clients, need, baseline, floor=application.floor).needed
         spare = any(baseline.get(name, 0) > ceil(needed) for name, needed in needs.items())
         for name, needed in needs.items():
-            least = least_replicas(application, needed)
+            least = replicas_needed(application, needed)
             if 0 < baseline.get(name, 0) < (least if spare else min(least, int(needed))):
                 yield OverloadedCluster(cluster=name, ready=baseline[name], needed=ceil(needed), stuck=False)
 

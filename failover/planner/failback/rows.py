@@ -12,7 +12,7 @@ from failover.model.ids import ClusterName
 from failover.model.plan import Placement
 from failover.model.policy import Application
 from failover.model.reasons import Refusal
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import replicas_needed
 from failover.planner.fleet_view import FleetView
 from failover.planner.target.changes import changes_of
 from failover.planner.target.target import Target, Targets, failback_clusters, may_change
@@ -114,7 +114,7 @@ def _warn_lowered_baseline(
     """Warns if a cluster returns with far fewer replicas than served its clients, as after `kubectl scale` for a smoke test."""
     row = target.replicas.at(home)
     usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(home, 0)
-    if max(row.resting, target.goal[home]) >= least_replicas(application, usual):
+    if max(row.resting, target.goal[home]) >= replicas_needed(application, usual):
         return
     outcome = "traffic may overload that cluster" if target.goal[home] else "that cluster gets no traffic"
     yield (
@@ -135,7 +135,7 @@ def refuse_lowered_baseline(fleet: FleetView, application: Application, targets:
                 continue
             # If all clusters were scaled down alike, there are fewer clients.
             in_proportion = Fraction(usual[home] * sum(target.goal.values()), sum(usual.values()) or 1)
-            too_few = goal < least_replicas(application, in_proportion)
+            too_few = goal < replicas_needed(application, in_proportion)
             if too_few and any(_warn_lowered_baseline(fleet, application, target, home)):
                 refusal = Refusal(
                     code="capacity-floor",

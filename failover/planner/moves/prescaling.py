@@ -7,7 +7,6 @@ writer and changes no DNS record.
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
-from fractions import Fraction
 from math import ceil
 
 from failover.model.ids import ApplicationName, ClusterName, RunId, StepId
@@ -21,6 +20,7 @@ from failover.model.steps import Phase, ScaleStep, Step
 from failover.model.text import join_abbreviated
 from failover.model.verdict import VerdictKind
 from failover.planner.clients.needs import clients_in, outlook_of
+from failover.planner.clients.sizing import STEP_SHARE
 from failover.planner.failback.rows import capacity_of
 from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.claim_retention import keeps_its_replicas, with_claims_kept
@@ -37,8 +37,6 @@ from failover.planner.target.replica_targets import grow_targets, shrink_targets
 from failover.planner.target.shares import service_of
 from failover.planner.target.target import Target, Targets, may_change
 from failover.planner.together.groups import published_in
-
-STEP_SHARE = Fraction(1, 4)
 
 
 def only_additions(fleet: FleetView, part: ApplicationSteps) -> ApplicationSteps:

@@ -20,7 +20,7 @@ from failover.model.values import replace, value_type
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.needs import need_of
 from failover.planner.clients.ready_threshold import patience_s, ready_before_clients_move
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import replicas_needed
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest
 from failover.planner.moves.volumes import can_back_up
@@ -429,7 +429,7 @@ def running_sources(fleet: FleetView, move: Move) -> list[ClusterName]:
 
 def _min_ready_count(application: Application, rows: Sequence[ReadyTarget]) -> int:
     """Returns how many of these replicas must be ready for the clusters to serve their clients."""
-    return least_replicas(application, sum(row[2] for row in rows))
+    return replicas_needed(application, sum(row[2] for row in rows))
 
 
 def split_by_readiness(

@@ -19,7 +19,7 @@ from failover.model.values import replace
 from failover.planner.clients.delisted import takeover_replicas
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import service
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import Purpose, replicas_needed
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
 from failover.planner.moves.volumes import clusters_with_its_data
@@ -429,7 +429,9 @@ def _minimums_for_traffic(
         return {}
     need = need_of(fleet, application, item.workload, item.written)
     found = service(clients_in(fleet, application), need, item.after, floor=application.floor)
-    return {name: least_replicas(application, needed) for name, needed in found.needed.items()}
+    return {
+        name: replicas_needed(application, needed, Purpose.PLANNED) for name, needed in found.needed.items()
+    }
 
 
 def _without_idle_surplus(

@@ -8,8 +8,8 @@ from failover.planner.suspensions.situation import CLEARLY_TIMES, RECOVERY_S
 
 START_MAX_S = 180.0
 """Pods that have not started by then, or in twice their usual time, will not help."""
-READY_SEEN_LATE_S = 15.0
-"""An inventory shows ready pods up to this long after they have begun to serve."""
+SLACK_S = 15.0
+"""Inventories and checks show a change up to this long after it."""
 
 
 def judge_rise(situation: OverloadSituation, place: OverloadPlace, rise: Rise) -> Rise:
@@ -17,8 +17,8 @@ def judge_rise(situation: OverloadSituation, place: OverloadPlace, rise: Rise) -
     now, errors = situation.now_mono, place.errors
     if rise.outcome in (Outcome.HELPED, Outcome.NEEDLESS):
         return rise
-    if errors is not None:
-        rise = replace(rise, failed_mono=now)
+    if errors is not None and errors.recent:
+        rise = replace(rise, failed_mono=now, settling_s=settling_s(errors))
     if rise.outcome is Outcome.STARTING:
         if errors is not None:
             rise = replace(rise, failing_before=errors.share)
@@ -43,10 +43,9 @@ def _has_started(situation: OverloadSituation, place: OverloadPlace, rise: Rise)
 def _outcome(place: OverloadPlace, rise: Rise, now: float) -> Outcome:
     errors = place.errors
     if errors is None:
-        # A failure that has outlasted the watch ends for a reason of its own.
-        ended_with_pods = rise.failed_mono >= rise.ready_mono - READY_SEEN_LATE_S
-        helped = ended_with_pods and place.has_clients and rise.outcome is not Outcome.STILL_FAILS
-        return Outcome.HELPED if helped else Outcome.NEEDLESS
+        # A failure that ends much earlier or later than the pods are ready has a reason of its own.
+        ended_with_pods = -SLACK_S <= rise.failed_mono - rise.ready_mono <= rise.settling_s + SLACK_S
+        return Outcome.HELPED if ended_with_pods and place.has_clients else Outcome.NEEDLESS
     if rise.outcome is Outcome.WATCHING and (not errors.recent or now < rise.ready_mono + settling_s(errors)):
         return Outcome.WATCHING
     after, before = errors.share_since_ready, rise.failing_before
@@ -62,4 +61,4 @@ def settling_s(errors: Errors) -> float:
     """How long after new pods became ready the measured errors may still be older ones."""
     if errors.averaged:
         return READING_LAG_S
-    return RECENT_FAILURE_S + (RECOVERY_S if errors.is_total else 0.0)
+    return RECENT_FAILURE_S + (RECOVERY_S + SLACK_S if errors.is_total else 0.0)

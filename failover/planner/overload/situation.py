@@ -30,7 +30,7 @@ class Rise:
 
     * `ready_before`: the ready replicas with which requests failed.
     * `failing_before`: the share of the requests that failed when the new pods became ready.
-    * `failed_mono`: when the place was last seen to fail.
+    * `failed_mono`: when the place was last seen to fail. `settling_s`: how long such errors outlast their cause.
     """
 
     run: RunId
@@ -43,6 +43,7 @@ class Rise:
     judged_mono: float = inf
     failed_mono: float = -inf
     failing_before: float = 0.0
+    settling_s: float = 0.0
 
     @property
     def is_pending(self) -> bool:

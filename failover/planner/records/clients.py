@@ -23,7 +23,7 @@ from failover.model.values import replace
 from failover.model.zones import DNSName, Publish
 from failover.planner.clients.estimate import Shares, divisions_by_location
 from failover.planner.clients.replica_load import ASSUMED_LOAD, ReplicaLoad
-from failover.planner.clients.usual_load import usual_load
+from failover.planner.clients.sizing import usual_load
 
 ClusterWeights = dict[ClusterName, Exact]
 Values = PublishedValues

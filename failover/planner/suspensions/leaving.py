@@ -91,7 +91,8 @@ def decide_leaving(
             cause=SuspensionWaitCause.OVERLOADED,
             sentence="it gets more replicas first: if it fails under its load, so would the other clusters",
         )
-    until = times.found_mono + head_start_s(situation, going, dead=finding.dead)
+    wait_s = head_start_s(situation, going, dead=finding.dead)
+    until = times.found_mono + (wait_s if finding.dead else max(wait_s, _patience_s(situation, going)))
     if until > situation.now.mono:
         return SuspensionWait(
             cause=SuspensionWaitCause.REPLICAS,
@@ -178,6 +179,22 @@ def _others_carry(
     ]
     predicted = estimate(divisions, supplies, {}).clusters
     return bool(predicted) and not any(cluster.overloaded for cluster in predicted.values())
+
+
+def _patience_s(situation: AddressSituation, leaving: Collection[ClusterName]) -> float:
+    """How long a partial failure is borne before its clients go to replicas that they will overload, and that might collapse.
+
+    The move is tried once waiting has cost as many requests as a collapse would. For example, 10 % of all requests fail, and
+    4 % would afterwards. A collapse fails the other 90 % for a TTL and a recovery, say 60 s. That is 0.9 * 60 / 0.06 = 900 s.
+    """
+    after = situation.outlook.with_shares(situation.outlook.without(leaving))
+    overloaded = (cluster.busiest for cluster in after.clusters.values() if cluster.overloaded)
+    failing = failing_share([place for place in situation.places if place.clients])
+    gain = failing - float(after.failing)
+    # Without a gain, the harm check refuses, and says what is missing.
+    if gain <= 0 or all(supply is None or supply.load.collapses is False for supply in overloaded):
+        return 0.0
+    return (1 - failing) * (situation.ttl_s + RECOVERY_S) / gain
 
 
 def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], *, dead: bool) -> float:

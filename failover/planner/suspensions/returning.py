@@ -140,7 +140,9 @@ def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Suspe
     if was_undone or place.clients or not absence.settled or place.cordoned or not situation.adaptive:
         return None
     others = situation.others(place)
-    caused = [other for other in others if situation.began_to_fail_after(other, absence)]
+    caused = [
+        other for other in others if situation.began_to_fail_after(other, absence) and not other.was_lost
+    ]
     avoided = place.usual_clients * place.failing
     if absence.cause is AddressReason.DEAD or len(caused) < len(others):
         # Without clients the place may pass, although it would fail again with them.

@@ -37,6 +37,8 @@ class AddressPlace:
     """The latest one, which may have ended."""
     absence: Suspension | None = None
     """Set while automation keeps the address out, or at less than its weight. An evacuation is described like a suspension."""
+    was_lost: bool = False
+    """The whole cluster has lately failed its probe, and its API server was not seen to be up. No overload does that."""
     awaits_rise: bool = False
     """It has been given more replicas, and it is too early to tell whether they end its errors."""
 

@@ -9,7 +9,7 @@ from collections.abc import Collection
 from failover.model.ids import ClusterName
 from failover.model.policy import Application
 from failover.model.values import replace
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import replicas_needed
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import candidates
 from failover.planner.target.division import fill_by_weight
@@ -68,7 +68,7 @@ def move_stuck(
         for one in targets.values()
         for name, stuck in one.stuck.items()
         if application.dns and may_redistribute(fleet, application, one) and may_change(fleet, name)
-        if one.replicas.at(name).current - stuck < least_replicas(application, one.replicas.at(name).resting)
+        if one.replicas.at(name).current - stuck < replicas_needed(application, one.replicas.at(name).resting)
         if not any(
             other.single and other.goal.get(name) for other in targets.values() if application.together
         )

@@ -17,7 +17,7 @@ from failover.model.reasons import Refusal
 from failover.model.values import value_type
 from failover.planner.clients.delisted import closed_by_database, delisted_clusters
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import replicas_needed
 from failover.planner.desired.names import AfterPlan, Duties, TrafficDuty, duties_of
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.stuck import without_a_node
@@ -236,7 +236,7 @@ def _crowded_out(
         name
         for target in short
         for name in service_of(fleet, application, target, reached).starved().keys() & target.no_room.keys()
-        if target.goal[name] < least_replicas(application, target.replicas.at(name).resting)
+        if target.goal[name] < replicas_needed(application, target.replicas.at(name).resting)
         if target.goal[name] < fleet.snapshot.usual.get((application.name, target.ref), {}).get(name, inf)
     }
     if not crowded or reached <= crowded:

@@ -20,7 +20,7 @@ from failover.planner.clients.delisted import delisted_clusters, exceeds_maximum
 from failover.planner.clients.floor import floor_replicas
 from failover.planner.clients.minimums import raise_to_minimums, usual_minimums
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.usual_load import least_replicas
+from failover.planner.clients.sizing import replicas_needed
 from failover.planner.desired.names import has_current_inventory
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.client_shares import replicas_for_peaks
@@ -304,7 +304,7 @@ def remove_replacements(
             if "capacity-floor" in fleet.request.overrides
             else max(
                 ceil(floor_replicas(demand=rows.total, floor=application.floor)),
-                least_replicas(application, rows.total),
+                replicas_needed(application, rows.total),
             )
         )
         spare = min(serving, rows.total) - max(1, least)

@@ -40,7 +40,7 @@ def check_steps(parsed: Sequence[Parsed], known: KnownNames) -> Iterator[Problem
         if item.repaired:  # a rejected field has its default, about which the checks below would mislead
             continue
         # Each of these is reported once, at the first step that it concerns.
-        if gates := [number for number, step in enumerate(spec.steps) if _precedes_clients(step)]:
+        if gates := [number for number, step in enumerate(spec.steps) if step.precedes_clients]:
             findings += ((gates[0], finding) for finding in _overtaking(spec, known, prepared))
         if promotions := [number for number, step in enumerate(spec.steps) if step.at == "promote"]:
             findings += ((promotions[0], finding) for finding in _one_primary(spec, known, rebalances))
@@ -101,12 +101,6 @@ def _check_recoveries(item: Parsed, known: KnownNames, prepared: set[str]) -> It
             findings.append((sentence, True))
         for sentence, warning in dict.fromkeys(findings):
             yield item.marked.problem(("spec", "workloads", number, "recovery"), sentence, warning=warning)
-
-
-def _precedes_clients(step: StepDocument) -> bool:
-    """Whether clients must wait for the step when a cluster fails or returns. Only a run moves them in a drain."""
-    holds_move = step.at == "promote" or (step.at == "before" and step.on_failure == "stop")
-    return holds_move and ("failover" in step.during or "failback" in step.during)
 
 
 def _overtaking(spec: ApplicationSpec, known: KnownNames, prepared: set[str]) -> Iterator[Finding]:

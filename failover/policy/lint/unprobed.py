@@ -13,7 +13,7 @@ def unprobed_notes(policy: Policy) -> list[str]:
     note = (
         f"note: {', '.join(names)} {'has' if len(names) == 1 else 'have'} a DNS name but no `probe`, so vantages "
         "infer a check from each cluster's probe. Once an inferred check has passed for the first time, it can page "
-        "you when client requests fail, but it moves traffic only with `traffic: adaptive`, and sees only `/`. "
+        "you when client requests fail, but it moves traffic only in mode `auto` with adaptive traffic, and sees only `/`. "
         "Add a `probe` with the paths that clients use (docs/guides/checks.md)."
     )
     return [note]
