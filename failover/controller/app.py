@@ -493,7 +493,7 @@ class Controller:
             problems=self.in_force.source.problems,
             alerts=self._blindness.merged(self.context.judgement.alerts),
             vantages_seen=self.inbox.seen,
-            recommendations=self.decider.recommendations.values(),
+            recommendations=self.decider.outages.recommendations.values(),
             jobs=self.calendar.rows(),
             notifiers=self.notifications.rows(),
             outlook=self._outlook.row(),

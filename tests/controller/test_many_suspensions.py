@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover.controller.automation import loop, suspension_priority
+from failover.controller.automation import outages, suspension_priority
 from failover.controller.pace import Pace
 from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.record_readiness import AddressReadiness
@@ -44,7 +44,7 @@ def test_a_stuck_suspension_delays_other_decisions_only_briefly(
         await fleet.fail()
         monkeypatch.setattr(RecordSteps, stuck_in, lambda *_: asyncio.sleep(60))
         assert await fleet.order(0, wait=False) == "running"
-        monkeypatch.setattr(loop.OutageFinder, "find", lambda _, judgement: searches.append(judgement) or [])
+        monkeypatch.setattr(outages.OutageFinder, "find", lambda _, judgement: searches.append(judgement) or [])
         await fleet.clock.sleep(wait_s - 1)
         assert not searches
         assert fleet.controller.decider.dns_comes_first == (wait_s == 5), "the status waits only for 5 s"

@@ -117,7 +117,7 @@ async def test_no_steering_is_journaled_that_an_older_controller_cannot_read() -
 @virtual
 async def test_an_outage_that_ends_while_it_is_planned_is_no_refusal() -> None:
     fleet = await an_adaptive_fleet(adaptive(confirm_s=6, traffic=TrafficOrder.AFTER_CAPACITY))
-    planner, planned = fleet.controller.decider._planner, []
+    planner, planned = fleet.controller.decider.outages.planner, []
     plan = planner.plan
 
     async def slowly(outage: Outage) -> object:

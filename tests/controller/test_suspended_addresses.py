@@ -87,7 +87,7 @@ async def test_routing_records_are_switched_off_again_after_their_owner_applies_
 
 @virtual
 async def test_the_only_active_cluster_is_not_suspended(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("failover.controller.automation.loop.standby_moves", lambda *_: ())
+    monkeypatch.setattr("failover.controller.automation.outage_decisions.standby_moves", lambda *_: ())
     made = adaptive(steered_policy(regions=("north", "south")))
     fleet = await an_adaptive_fleet(made, routing=primary_and_secondary())
     await fleet.fail()

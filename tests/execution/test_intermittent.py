@@ -19,7 +19,7 @@ from failover.model.plan import Plan, RunKind
 from failover.model.policy import OnShortage
 from failover.model.steps import ScaleStep
 from failover.model.verdict import Evidence, IntermittentFailure, Judgement
-from failover.planner.clients.ready_threshold import with_floor_for_partial_outage
+from failover.planner.clients.move_rules import rules_for_outage
 from failover.planner.clients.replica_load import ASSUMED_LOAD, LoadSource, ReplicaLoad
 from tests.execution.worlds import (
     ALL_WELL,
@@ -120,14 +120,14 @@ def test_a_known_load_shortens_the_wait(
 ) -> None:
     shop = replace(policy().applications[0], on_shortage=on_shortage)
     load = ReplicaLoad(utilisation=Fraction(3, 10), source=source, collapses=collapses)
-    assert with_floor_for_partial_outage(shop, [load], lost=5, demand=10, failing_percent=40).floor == floor
+    assert rules_for_outage(shop, [load], lost=5, demand=10, failing_percent=40).floor == floor
 
 
 def test_clients_stay_where_more_replicas_would_be_missing_than_requests_fail() -> None:
     """A dead region's clients would move in any case: `partial` says so."""
     plan = steering()
     (part,) = plan.applications
-    rules = with_floor_for_partial_outage(
+    rules = rules_for_outage(
         replace(policy().applications[0], on_shortage=OnShortage.PARTIAL, floor=50),
         [ASSUMED_LOAD],
         lost=part.lost,
@@ -137,7 +137,10 @@ def test_clients_stay_where_more_replicas_would_be_missing_than_requests_fail() 
     for missing, refused in ((0, False), (2, False), (3, True)):
         ready = reading({(SOUTH, WEB): 9, (WEST, WEB): 9 - missing})
         asked = situation(judgement=FAILING, readiness=ready)
-        assert any(capacity_floor_refusal(rules, plan, asked, without="north")) is refused, missing
+        assert (
+            any(capacity_floor_refusal(policy().applications[0], plan, asked, rules=rules, without="north"))
+            is refused
+        ), missing
 
 
 def test_a_run_cites_the_failures_and_ends_when_the_region_is_well() -> None:

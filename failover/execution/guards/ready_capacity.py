@@ -18,6 +18,7 @@ from failover.model.reasons import Refusal
 from failover.model.records import RecordChange
 from failover.model.verdict import SignalState
 from failover.planner.clients.floor import keeps_floor
+from failover.planner.clients.move_rules import MoveRules, rules_of
 from failover.planner.clients.service import Need, Service, need_during_drain, service
 
 
@@ -29,12 +30,14 @@ def capacity_floor_refusal(
     without: str,
     changes: Iterable[tuple[ZoneName, RecordChange]] = (),
     only: Collection[WorkloadRef] = (),
+    rules: MoveRules | None = None,
 ) -> Iterator[Refusal]:
     """Refuses if a workload has too few ready replicas in the clusters that get its clients after the DNS `changes`.
 
     `without` names the clusters that lose replicas or clients. `only` limits the check to some workloads.
+    `rules`: those of the move, if they may differ from the policy's.
     """
-    reading, changes = situation.readiness, list(changes)
+    reading, changes, rules = situation.readiness, list(changes), rules or rules_of(application)
     if reading.clients is None:
         yield refuse(
             "capacity-floor",
@@ -63,19 +66,17 @@ def capacity_floor_refusal(
             for row in staying
             if counts(row.cluster)
         }
-        after = service(reading.clients.after(changes), need, ready, floor=application.floor)
+        after = service(reading.clients.after(changes), need, ready, floor=rules.floor)
         demand = min(after.demand, sum(row.after for row in staying)) if need.each else after.demand
-        if not keeps_floor(ready=after.capacity, demand=demand, floor=application.floor):
-            yield _below_floor_refusal(application, plan, after, staying, situation, without)
+        if not keeps_floor(ready=after.capacity, demand=demand, floor=rules.floor):
+            yield _below_floor_refusal(application, rules, plan, after, staying, situation, without)
             return
         if changes and not plan.run_kind.answers_loss:
             if plan.run_kind is RunKind.DRAIN:
                 whole = need_during_drain(reading.clients, need, plan.sources)
-                after = service(reading.clients.after(changes), whole, ready, floor=application.floor)
+                after = service(reading.clients.after(changes), whole, ready, floor=rules.floor)
             had = {row.cluster: row.ready for row in rows if row.workload == ref}
-            for name, least in after.starved(
-                service(reading.clients, need, had, floor=application.floor)
-            ).items():
+            for name, least in after.starved(service(reading.clients, need, had, floor=rules.floor)).items():
                 sentence = (
                     f"cluster {name} would get {round(100 * after.shares[name])} % of the clients with only "
                     f"{ready.get(name, 0)} ready replicas of {ref}, but that traffic needs at least {least}"
@@ -86,6 +87,7 @@ def capacity_floor_refusal(
 
 def _below_floor_refusal(
     application: Application,
+    rules: MoveRules,
     plan: Plan,
     after: Service,
     rows: Sequence[Placement],
@@ -115,12 +117,14 @@ def _below_floor_refusal(
         *([f"fewer replicas than planned are ready in {', '.join(weak)}"] if weak else []),
         *([f"no DNS name sends clients to {', '.join(unreached)}"] if unreached else []),
     ]
+    required = f"the policy's `floor` requires {rules.floor} % of them to be ready"
+    if not rules.is_policy:
+        required = f"with under {rules.floor} % of them ready, {rules.why_partial}"
     stale = plan.run_kind.answers_loss and not reasons and "capacity-floor" not in plan.overrides
     return refuse(
         "stale-plan" if stale else "capacity-floor",
         f"{'; '.join(reasons) or 'the other clusters run too few replicas'}: without {without}, only "
-        f"{after.capacity} ready replicas would be left. Clients need {after.demand} replicas, and the "
-        f"policy's `floor` requires {application.floor} % of them to be ready",
+        f"{after.capacity} ready replicas would be left. Clients need {after.demand} replicas, and {required}",
         *gone,
         *sorted(silent),
         *weak,

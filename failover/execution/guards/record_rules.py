@@ -32,7 +32,7 @@ from failover.model.values import replace
 from failover.model.verdict import VerdictKind
 from failover.model.volumes import old_data_sentence
 from failover.model.zones import DNSName, Publish
-from failover.planner.clients.ready_threshold import with_floor_for_partial_outage
+from failover.planner.clients.move_rules import rules_for_outage
 from failover.planner.clients.sizing import replicas_needed
 from failover.planner.databases.writer_steps import leads_to_a_member
 from failover.planner.records.addresses import dead_values
@@ -148,7 +148,7 @@ def _capacity_refusals(
     if needs_ready_replicas(plan):
         yield from unreached_cluster_refusal(application, plan, situation)
     loads = [need.load for need in situation.readiness.needs.values()]
-    rules = with_floor_for_partial_outage(
+    rules = rules_for_outage(
         application, loads, lost=part.lost, demand=part.demand, failing_percent=plan.failing_percent
     )
     without = (
@@ -181,7 +181,9 @@ def _capacity_refusals(
     ]
     changes = [*others, *((change.zone, item) for item in change.changes)]
     situation = _without_staying_ipv6(application, plan, changes, situation)
-    yield from capacity_floor_refusal(rules, plan, situation, without=without, changes=changes)
+    yield from capacity_floor_refusal(
+        application, plan, situation, rules=rules, without=without, changes=changes
+    )
 
 
 def _without_staying_ipv6(

@@ -8,8 +8,9 @@ from collections.abc import Collection
 from fractions import Fraction
 
 from failover.model.ids import ClusterName
-from failover.model.policy import Application, OnShortage
+from failover.model.policy import Application
 from failover.model.values import replace
+from failover.planner.clients.move_rules import MoveRules
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.replica_load import ReplicaLoad
 from failover.planner.clients.served_shares import CLEARLY_WORSE
@@ -37,6 +38,7 @@ WITHOUT_HEADROOM = ReplicaLoad(utilisation=Fraction(1))
 def moved_traffic(
     fleet: FleetView,
     application: Application,
+    rules: MoveRules,
     cases: tuple[PlacementRequest, ...],
     moves: tuple[Move, ...],
     targets: Eligibility,
@@ -80,7 +82,7 @@ def moved_traffic(
 
     def carry(clusters: Collection[ClusterName]) -> bool:
         return bool(clusters) and all(
-            _meet_floor(fleet, application, move, clusters) for move in moves if not move.single
+            _meet_floor(fleet, application, rules, move, clusters) for move in moves if not move.single
         )
 
     if clients_in(fleet, application).standbys:
@@ -88,11 +90,11 @@ def moved_traffic(
         weak = _weak_after(fleet, application, moves, serving) - added
         incomplete.update(weak if weak and carry(serving - weak) else ())
     traffic = plan_traffic(fleet, application, added, takes_traffic, carry)
-    if standbys := _standbys_for_overload(fleet, application, moves, traffic):
+    if standbys := _standbys_for_overload(fleet, application, rules, moves, traffic):
         relieved = plan_traffic(
             fleet, application, added, takes_traffic, lambda names: carry(names) and bool(standbys & {*names})
         )
-        traffic = relieved if _serves_more(fleet, application, moves, relieved, traffic) else traffic
+        traffic = relieved if _serves_more(fleet, application, rules, moves, relieved, traffic) else traffic
     if not (returning := _republished_clusters(fleet, application, traffic) - added):
         return traffic
     for suffice in (
@@ -106,7 +108,7 @@ def moved_traffic(
             lambda cluster: cluster not in returning and takes_traffic(cluster),
             suffice,
         )
-        traffic = without if _serves_more(fleet, application, moves, without, traffic) else traffic
+        traffic = without if _serves_more(fleet, application, rules, moves, without, traffic) else traffic
     return traffic
 
 
@@ -121,7 +123,7 @@ def _weak_after(
 
 
 def _standbys_for_overload(
-    fleet: FleetView, application: Application, moves: tuple[Move, ...], traffic: Traffic
+    fleet: FleetView, application: Application, rules: MoveRules, moves: tuple[Move, ...], traffic: Traffic
 ) -> frozenset[ClusterName]:
     """The standby clusters that could take clients, if these DNS changes overload a cluster; otherwise none.
 
@@ -133,7 +135,7 @@ def _standbys_for_overload(
     clients = clients_in(fleet, application).after(traffic.changes)
     for move in (move for move in moves if not move.single):
         need = need_of(fleet, application, move.workload, move.loss.demand)
-        if service(clients, need, dict(move.credited), floor=application.floor).served < 1:
+        if service(clients, need, dict(move.credited), floor=rules.floor).served < 1:
             return standbys.difference(last_resorts(fleet, application))
     return frozenset()
 
@@ -149,7 +151,12 @@ def _republished_clusters(
 
 
 def _serves_more(
-    fleet: FleetView, application: Application, moves: tuple[Move, ...], one: Traffic, other: Traffic
+    fleet: FleetView,
+    application: Application,
+    rules: MoveRules,
+    moves: tuple[Move, ...],
+    one: Traffic,
+    other: Traffic,
 ) -> bool:
     """Whether the DNS changes `one` serve clearly more clients than `other`, without being blocked by `onShortage: hold`.
 
@@ -158,7 +165,7 @@ def _serves_more(
     """
     if one.refusal is not None or one.held_back != other.held_back:
         return False
-    clients, floor = clients_in(fleet, application), application.floor
+    clients, floor = clients_in(fleet, application), rules.floor
     gains = []
     for move in (move for move in moves if not move.single):
         need = need_of(fleet, application, move.workload, move.loss.demand)
@@ -166,7 +173,7 @@ def _serves_more(
             service(clients.after(traffic.changes), need, dict(move.credited), floor=floor)
             for traffic in (one, other)
         )
-        if application.on_shortage is OnShortage.HOLD and not first.keeps(floor):
+        if rules.holds and not first.keeps(floor):
             return False
         ready_now = service(clients.after(one.changes), need, _ready_now(fleet, move), floor=floor)
         if second.served_at(need.load) == ready_now.served_at(WITHOUT_HEADROOM) == 1:
@@ -186,14 +193,18 @@ def _ready_now(fleet: FleetView, move: Move) -> dict[ClusterName, int]:
 
 
 def _meet_floor(
-    fleet: FleetView, application: Application, move: Move, clusters: Collection[ClusterName]
+    fleet: FleetView,
+    application: Application,
+    rules: MoveRules,
+    move: Move,
+    clusters: Collection[ClusterName],
 ) -> bool:
-    """Whether these clusters alone reach the policy's `floor`, the required percentage of the needed replicas, after the move."""
+    """Whether these clusters alone reach the floor, the required percentage of the needed replicas, after the move."""
     need = replace(need_of(fleet, application, move.workload, move.loss.demand), follows_names=True)
     after = {row.cluster: row.after for row in move.placements if row.cluster in clusters}
     shares = dict.fromkeys(clusters, Fraction(1, len(clusters)))
-    return service_at(clients_in(fleet, application), need, after, shares, floor=application.floor).keeps(
-        application.floor
+    return service_at(clients_in(fleet, application), need, after, shares, floor=rules.floor).keeps(
+        rules.floor
     )
 
 

@@ -13,13 +13,13 @@ from math import ceil
 from failover.model.dns_names import canonical_value
 from failover.model.ids import ClusterName, StepId, ZoneName
 from failover.model.plan import RunKind, Shed
-from failover.model.policy import Application, OnShortage, TrafficOrder, WorkloadRef
+from failover.model.policy import Application, TrafficOrder, WorkloadRef
 from failover.model.records import RecordChange, RecordSet
 from failover.model.steps import Phase, ScaleStep, Step
 from failover.model.values import replace, value_type
 from failover.planner.clients.floor import keeps_floor
+from failover.planner.clients.move_rules import MoveRules
 from failover.planner.clients.needs import need_of
-from failover.planner.clients.ready_threshold import patience_s, ready_before_clients_move
 from failover.planner.clients.sizing import replicas_needed
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest
@@ -41,6 +41,7 @@ class StepOrder:
 
     fleet: FleetView
     application: Application
+    rules: MoveRules
     moves: tuple[Move, ...]
     traffic: Traffic
     sheds: tuple[Shed, ...] = ()
@@ -240,13 +241,11 @@ class StepOrder:
             carrying += (
                 move.demand * need_of(self.fleet, self.application, move.workload).load.cautious_utilisation
             )
-        needed = ready_before_clients_move(self.application, demand, carrying)
-        carried = (
-            name == "many" and self.application.on_shortage is OnShortage.HOLD and self._floor_is_ready()
-        )
+        needed = self.rules.ready_before_clients_move(demand, carrying)
+        carried = name == "many" and self.rules.holds and self._floor_is_ready()
         if carried:
             rest = self._ready_now()
-        total, patience = sum(row[2] for row in rest), patience_s(self.application)
+        total, patience = sum(row[2] for row in rest), self.rules.patience_s
         count = max(1, ceil(needed))
         all_of_them = count >= total and not patience and not carried
         enough = build.wait_ready(
@@ -283,7 +282,7 @@ class StepOrder:
             return []
         names = ", ".join(sorted(self.fleet.sources))
         moves = f"moves clients from {names} to the remaining clusters"
-        holds = self.application.on_shortage is OnShortage.HOLD and not self._floor_is_ready()
+        holds = self.rules.holds and not self._floor_is_ready()
         apart = self.fleet.unplanned and (
             bool(self._required_first_replicas()) if self.traffic_first else not holds
         )
@@ -357,7 +356,7 @@ class StepOrder:
         for _, workload, replicas in self._ready_now():
             ready[workload] += replicas
         return any(ready.values()) and all(
-            keeps_floor(ready=ready[move.workload.ref], demand=move.demand, floor=self.application.floor)
+            keeps_floor(ready=ready[move.workload.ref], demand=move.demand, floor=self.rules.floor)
             for move in self.moves
             if not move.single
         )

@@ -10,7 +10,7 @@ from failover.model.suspensions import RELAPSE_WINDOW_S, AddressOrder, AddressRe
 from failover.model.values import replace, value_type
 from failover.planner.clients.estimate import estimate
 from failover.planner.clients.floor import keeps_floor
-from failover.planner.clients.ready_threshold import REPLICA_WAIT_S
+from failover.planner.clients.move_rules import REPLICA_WAIT_S
 from failover.planner.clients.replica_load import AFTER_OVERLOAD, ReplicaLoad
 from failover.planner.suspensions.situation import (
     CLEARLY_TIMES,

@@ -67,7 +67,7 @@ def prepares_too_much() -> list[Patch]:
     return [
         (planning, "only_additions", lambda fleet, part: part),
         (admission, "_single_writer_refusals", nothing),
-        (relocation, "_single_writer_refusal", returns_none),
+        (relocation, "single_writer_refusal", returns_none),
     ]
 
 
@@ -96,7 +96,7 @@ def two_writers() -> list[Patch]:
     return [
         (admission, "_single_writer_refusals", nothing),
         (scale_rules, "_single_writer_refusals", nothing),
-        (relocation, "_single_writer_refusal", returns_none),
+        (relocation, "single_writer_refusal", returns_none),
         (losses, "may_move_writers", lambda fleet: True),
     ]
 
@@ -143,11 +143,11 @@ def without_room() -> list[Patch]:
 
 
 def widens_too_far() -> list[Patch]:
-    from failover.controller.automation import loop as automation
+    from failover.controller.automation import outage_decisions as automation
     from failover.model.plan_request import PlanRequest
     from failover.planner import plan as make_plan
 
-    real = automation.AutomationLoop._widen
+    real = automation.OutageDecider._widen
 
     async def widen(self: Any, run: Any, case: Any, plan: Any, snapshot: Any) -> None:
         """Widen the run to all clusters of the region."""
@@ -164,11 +164,11 @@ def widens_too_far() -> list[Patch]:
             plan = make_plan(snapshot, self.context.policy, request)
         await real(self, run, case, plan, snapshot)
 
-    return [(automation.AutomationLoop, "_widen", widen), *widens_unasked()]
+    return [(automation.OutageDecider, "_widen", widen), *widens_unasked()]
 
 
 def widens_unasked() -> list[Patch]:
-    from failover.controller.automation import loop as automation
+    from failover.controller.automation import outage_decisions as automation
 
     return [(automation, "check_widening", lambda plan, situation: ())]
 

@@ -5,14 +5,14 @@ from typing import Any
 
 from failover.controller.automation import giving_back
 from failover.model.policy import Mode
-from failover.planner import planning
 from failover.planner.failback.give_back import plan_give_back
+from failover.planner.moves import joint_moves
 
 from .health_and_execution import Patch, returns_none
 
 
 def sheds_for_the_demand() -> list[Patch]:
-    return [(planning, "with_shed_limits", lambda fleet, application, cases, unlimited: cases)]
+    return [(joint_moves, "with_shed_limits", lambda fleet, application, cases, unlimited: cases)]
 
 
 def never_gives_back() -> list[Patch]:
