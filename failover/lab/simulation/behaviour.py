@@ -16,7 +16,7 @@ HEALTH_PATH_SHARE, OBJECTIVE_SHARE = 0.3, 0.5
 """The fractions of seeds whose probe asks `HEALTH_PATH`, and whose policy limits latency."""
 OBJECTIVE_MS = 1000.0
 ADAPTIVE_SHARES = {"shop": 0.6, "ledger": 0.4}
-"""The fraction of seeds in which each application has `traffic: adaptive`. For `ledger`, with its single writer, that must do nothing."""
+"""The fraction of seeds in which each application has `traffic: adaptive`. For `ledger`, with its single writer, that only returns clients."""
 STATED_LOAD_SHARE, STATED_LOAD_ERROR = 1 / 3, 0.25
 """The fraction of seeds whose policy states its load, and by how much of the true load it may be wrong."""
 HOT_HEADROOM_RANGE = (1.05, 1.4)

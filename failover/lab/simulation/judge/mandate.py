@@ -80,7 +80,7 @@ class MandateReader:
             may_leave &= not any(step.at is StepPlace.PROMOTE for step in entry.steps)
             mandates[entry.name] = Mandate(
                 acts=True,
-                returns=_is_adaptive(entry),
+                returns=entry.traffic is TrafficOrder.ADAPTIVE,
                 leaves=unfit[entry.name] if may_leave else frozenset(),
             )
         return mandates
@@ -112,6 +112,6 @@ class MandateReader:
 
 
 def _is_adaptive(entry: Application) -> bool:
-    """`traffic: adaptive` does nothing for an application with a single writer."""
+    """`traffic: adaptive` suspends no address of an application with a single writer."""
     has_single_writer = any(workload.writers is Writers.SINGLE for workload in entry.workloads)
     return entry.traffic is TrafficOrder.ADAPTIVE and not has_single_writer

@@ -29,12 +29,12 @@ RETURN_S = 60.0
 """An address returns after this long without a failure. Each relapse doubles the wait."""
 
 
-def asks_for_it(world: SimulatedWorld, name: str) -> bool:
-    """Whether automation may suspend and restore the addresses of this application."""
+def asks_for_it(world: SimulatedWorld, name: str, *, fails_back: bool = False) -> bool:
+    """Whether automation may suspend and restore this application's addresses. It may fail back beside a single writer too."""
     return any(
         (one.name, one.traffic, one.mode) == (name, TrafficOrder.ADAPTIVE, Mode.AUTO)
         and not any(use.beside for use in one.databases)
-        and all(workload.ref != BOOKS for workload in one.workloads)
+        and (fails_back or all(workload.ref != BOOKS for workload in one.workloads))
         for one in world.full_policy.applications
     )
 
@@ -43,7 +43,7 @@ def returns_for_need(world: SimulatedWorld, run: TrackedRun) -> bool:
     """Whether automation began this failback while the clients of its applications failed in other clusters."""
     others, since_s = world.clusters.keys() - set(run.plan.sources), world.mono - run.at + MEASURED_S
     return run.adapts and all(
-        asks_for_it(world, part.application)
+        asks_for_it(world, part.application, fails_back=True)
         and any(
             world.was_failing_within(name, part.application, since_s) or world.blind_vantages(name)
             for name in sorted(others)
@@ -104,7 +104,7 @@ class OnlyWhatAsks(Oracle):
         "I57",
         (
             "automation suspends, restores and fails back only applications with `traffic: adaptive` in mode auto, "
-            "and never a single writer, a database's name or an application beside a database"
+            "never a database's name or an application beside a database; it suspends none with a single writer, and moves no writer"
         ),
     )
 
@@ -119,7 +119,8 @@ class OnlyWhatAsks(Oracle):
         )
         for name in dict.fromkeys((step.application, *names)):
             self.must(
-                asks_for_it(self.world, name) and event.workload != str(BOOKS),
+                asks_for_it(self.world, name, fails_back=run.plan.run_kind is RunKind.FAILBACK)
+                and event.workload != str(BOOKS),
                 event.at,
                 f"the automatic run {run.id} ({run.plan.run_kind}) changes {name}, which `traffic: adaptive` does not cover",
             )

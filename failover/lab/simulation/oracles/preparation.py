@@ -13,9 +13,10 @@ from failover.lab.simulation.world import PACE, SimulatedWorld
 from failover.model.ids import ClusterName
 from failover.model.journal import RunClosed, RunOpened
 from failover.model.plan import RunKind
+from failover.model.policy import Mode
 from failover.model.steps import ObjectStep, ScaleField, ScaleStep
 
-from .adaptive import MEASURED_S, asks_for_it
+from .adaptive import MEASURED_S
 from .base import DECISION_DELAY_S, UNPLANNED, Oracle, Runs, TrackedRun
 
 MOVES = (*UNPLANNED, RunKind.DRAIN)
@@ -34,7 +35,7 @@ class OnSuspicionOnlyAdds(Oracle):
 
     invariant, about = (
         "I4",
-        "before a loss is confirmed, automation only adds replicas: elsewhere, or where an adaptive application fails under load",
+        "before a loss is confirmed, automation only adds replicas: elsewhere, or in mode auto where requests fail",
     )
 
     def see(self, event: trace.Event) -> None:
@@ -51,7 +52,7 @@ class OnSuspicionOnlyAdds(Oracle):
                     and (
                         step.cluster not in run.plan.sources
                         or self._holds_suspended(step)
-                        or (only_scales_up_sources(run) and self._may_be_overloaded(step))
+                        or (only_scales_up_sources(run) and self._may_rise(step))
                     )
                 )
                 self.must(
@@ -79,27 +80,19 @@ class OnSuspicionOnlyAdds(Oracle):
                 f"in {event.target} down from {event.seen} to {event.after}",
             )
 
-    def _may_be_overloaded(self, step: ScaleStep) -> bool:
-        """Whether an adaptive application has failed there lately, or was suspended there more than once.
-
-        Once is enough while another cluster is out of DNS, whose clients it would share after its return.
-        """
-        suspensions = [
-            change
+    def _may_rise(self, step: ScaleStep) -> bool:
+        """Whether the application is in mode auto, and its requests have lately failed there, or its address is suspended."""
+        world = self.world
+        orders = [
+            change.order
             for run in self.runs.by_id.values()
             for change in run.plan.addresses.get(step.application, ())
-            if change.order.cluster == step.cluster and not change.order.percent
+            if change.order.cluster == step.cluster
         ]
-        failed = self.world.was_failing_within(step.cluster, step.application, MEASURED_S + DECISION_DELAY_S)
-        seems_to_fail = failed or bool(self.world.blind_vantages(step.cluster))
-        others_have_left = any(
-            cluster != step.cluster and (run.suspends or run.plan.run_kind in (*UNPLANNED, RunKind.DRAIN))
-            for run in self.runs.by_id.values()
-            if step.application in run.plan.changed
-            for cluster in run.plan.sources
-        )
-        may_lack_replicas = len(suspensions) > 1 or (bool(suspensions) and others_have_left)
-        return asks_for_it(self.world, step.application) and (seems_to_fail or may_lack_replicas)
+        is_suspended = bool(orders) and not orders[-1].percent
+        failed = world.was_failing_within(step.cluster, step.application, MEASURED_S + DECISION_DELAY_S)
+        is_auto = world.full_policy.application(step.application).mode is Mode.AUTO
+        return is_auto and (failed or is_suspended or bool(world.blind_vantages(step.cluster)))
 
     def _holds_suspended(self, step: ScaleStep) -> bool:
         """Whether the step keeps an autoscaler from shrinking in a cluster whose address was suspended."""
@@ -148,7 +141,8 @@ class PreparedForNothingGoes(Oracle):
         run = self.runs.by_id.get(event.entry.run)
         if run is None:
             return
-        if run.plan.run_kind is not RunKind.PREPARATION:
+        # A rise is removed in steps, each of which is watched.
+        if run.plan.run_kind is not RunKind.PREPARATION or not (run.plan.prepares or run.plan.undoes):
             self.disturbed_at = event.at
         if run.plan.ends_preparation and run.closed == "done":
             for undone in run.plan.undoes:
