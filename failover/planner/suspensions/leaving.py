@@ -204,10 +204,10 @@ def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], 
     straight line from `before` to `after`, and passes 1 after the part (1 - before) / (after - before) of the TTL. The new pods
     must be ready by then.
 
-    A measured start is only a sample, and being late costs the more, the higher the load. So half of the overload is added to it.
+    A measured start is only a sample, and being late costs the more, the higher the load. So a quarter of the overload is added to it.
 
     For example, the load would rise from 0.8 to 1.2, which takes it past 1 after half of a TTL of 60 s. If pods need 50 s, they
-    count as ready after 50 * 1.1 + 5 = 60 s, and the address leaves after 30 s.
+    count as ready after 50 * 1.05 + 5 = 57.5 s, and the address leaves after 27.5 s.
 
     The wait is at most `REPLICA_WAIT_S`, and ends once the policy's `floor` is ready.
     """
@@ -227,13 +227,15 @@ def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], 
             before = supply.load_in(cluster, outlook.shares[cluster]) or 0
             if after.load is not None and after.overloaded:
                 bearable = (1 - before) / (after.load - before) if before < 1 < after.load < inf else 0
-                margin = 1 + min(1.0, float(after.load) - 1) / 2
+                margin = 1 + min(1.0, float(after.load) - 1) / 4
                 ready_after_s = start_s * margin + SCALING_S if start_s else REPLICA_WAIT_S
                 wait_s = max(wait_s, ready_after_s - float(bearable) * situation.ttl_s)
     wait_s = min(REPLICA_WAIT_S, wait_s)
     # A collapse costs the other clients until an undo has reached them and the replicas have recovered. With a short TTL and
     # slow pods, that is less than the wait costs for certain.
     failing = failing_share([place for place in situation.places if place.clients])
-    gain = failing - float(situation.outlook.with_shares(shares).failing)
-    is_worth_trying = gain * wait_s > (1 - failing) * (situation.ttl_s + RECOVERY_S)
-    return 0.0 if is_worth_trying and not situation.application.load.collapses else wait_s
+    is_worth_trying = failing * wait_s > (1 - failing) * (situation.ttl_s + RECOVERY_S)
+    # A cluster that answers nobody although most of its replicas are ready, if too few, shows that they do collapse.
+    loads = [cluster.load for name, cluster in outlook.now().clusters.items() if name in leaving]
+    has_collapsed = dead and any(load is not None and 1 < load < inf for load in loads)
+    return 0.0 if is_worth_trying and not (situation.application.load.collapses or has_collapsed) else wait_s
