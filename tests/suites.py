@@ -198,6 +198,7 @@ SLOWEST = (
     "image/test_check.py",
     "outages/test_lossy_regions.py",
     "outages/test_outages.py",
+    "outages/test_rises.py",
     "paging/test_drills.py",
     "paging/test_incidents.py",
     "paging/test_open_pages.py",

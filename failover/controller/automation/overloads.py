@@ -8,6 +8,7 @@ from failover.controller.automation.address_situation import pod_start_times
 from failover.controller.decisions.addresses import fleet_as_sent
 from failover.controller.state.context import Context
 from failover.execution.runs.rises import RiseEntry, standing_rise
+from failover.health.checks.significance import FAILURES_MIN
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.overloads import RiseRule
 from failover.model.policy import Application, Mode, WorkloadRef
@@ -36,6 +37,8 @@ DECIDE_EVERY_S = 2.0
 REST_FACTOR = 10.0
 RISE_JUDGED_S = 1800.0
 """An older rise is no longer an answer to the present errors."""
+IN_FLIGHT_S = 3.0
+"""A request that is answered this soon after pods became ready may not have reached them."""
 REQUESTS_MIN = 20
 """Fewer requests do not tell whether errors have fallen by a third."""
 
@@ -229,11 +232,16 @@ class OverloadWatch:
             outlier=health.outlier,
             averaged=failure.cause is FailureCause.TRAFFIC,
         )
-        if rise is None or now < rise.ready_mono + settling_s(errors):
+        if rise is None or now < rise.ready_mono:
             return errors
         if errors.averaged:
-            return replace(errors, share_since_ready=errors.share)
-        tally = self._context.checks.tally_since(*place, rise.ready_mono)
+            is_settled = now >= rise.ready_mono + settling_s(errors)
+            return replace(errors, share_since_ready=errors.share) if is_settled else errors
+        tally = self._context.checks.tally_since(*place, rise.ready_mono + IN_FLIGHT_S)
+        if tally.among and tally.failed < FAILURES_MIN:
+            return replace(errors, recent=False)
+        # A collapse outlasts its overload, so its first errors say nothing.
+        tally = self._context.checks.tally_since(*place, rise.ready_mono + rise.settling_s)
         return replace(errors, share_since_ready=tally.share) if tally.among >= REQUESTS_MIN else errors
 
     def _is_claimed(self, application: Application, cluster: ClusterName) -> bool:

@@ -118,7 +118,7 @@ def current_targets(fleet: FleetView, application: Application, homes: frozenset
             else {}
         )
         found[ref] = Target(
-            replicas=_fitted_to_clients(fleet, application, item) if item.derived else item,
+            replicas=_fitted_to_clients(fleet, application, item) if item.derived or fleet.returns else item,
             absent=absent,
             goal={name: item.at(name).current for name in sorted(placed - absent)},
             single=is_single_writer(fleet, item.workload),
