@@ -13,7 +13,7 @@ from failover.model.databases import Database, Driver, Promote
 from failover.model.endpoints import endpoint_values
 from failover.model.ids import ClusterName
 from failover.model.objects import Manifests, cron_job_of
-from failover.model.policy import Application, Workload, WorkloadRef
+from failover.model.policy import Application, TrafficOrder, Workload, WorkloadRef
 from failover.model.records import RecordType
 from failover.model.team_steps import MoveKind, StepDefinition, StepPlace, StepSite
 from failover.model.zones import Publish
@@ -297,6 +297,11 @@ def _names_without_connection_drain(facts: UpgradeFacts) -> Iterator[str]:
         yield from (name.name.rstrip(".") for name in facts.application.dns)
 
 
+def _names_without_traffic(facts: UpgradeFacts) -> Iterator[str]:
+    if "traffic" not in facts.written and facts.application.traffic is TrafficOrder.ADAPTIVE:
+        yield from (name.name.rstrip(".") for name in facts.application.dns)
+
+
 # -- probes ------------------------------------------------------------------------------------------------------------
 
 
@@ -414,6 +419,12 @@ CHANGED_DEFAULTS = (
         concerned=_http_probes_without_port,
         change="a probe with `kind: http` and no `port` now goes to port 80. If nothing answers there, that counts as an outage",
         keep="If plain HTTP is served on port 443, write `port: 443`",
+    ),
+    ChangedDefault(
+        name="traffic-is-adaptive",
+        concerned=_names_without_traffic,
+        change="in mode auto, a failing cluster's address now leaves DNS within seconds, and returns by itself",
+        keep="To move clients only after a confirmed outage, write `traffic: after-capacity`",
     ),
 )
 NAMES = tuple(default.name for default in CHANGED_DEFAULTS)

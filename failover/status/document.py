@@ -294,12 +294,23 @@ class LoadRow(TypedDict):
     at_worst: bool
 
 
+class FailedCountRow(TypedDict):
+    """Requests failed with this many ready `replicas` for this `share` of the clients, and more replicas ended that."""
+
+    replicas: int
+    share: float
+    at: str
+    times: int
+
+
 class PresentLoadRows(TypedDict):
     """The loads of the clusters with clients: `now`, `without` each failing cluster, and with the return of each absent one."""
 
     now: dict[str, LoadRow]
     without: dict[str, dict[str, LoadRow]]
     with_return: dict[str, dict[str, LoadRow]]
+    failed: NotRequired[dict[str, dict[str, FailedCountRow]]]
+    """By cluster and workload."""
 
 
 class DesiredRow(TypedDict):

@@ -34,6 +34,11 @@ class Fleet:
                 self.counts.append(self.wanted(self.world))
         return failing
 
+    async def play_until_changes(self, changes: int) -> None:
+        while len(self.counts) <= changes:
+            assert self.second < 1200, self.counts
+            await self.play_until(self.second + 1)
+
 
 @asynccontextmanager
 async def a_fleet(*faults):
@@ -61,7 +66,8 @@ def test_a_surge_gets_replicas_which_go_in_steps_after_it() -> None:
 def test_a_step_down_that_fails_is_reversed_and_a_new_leader_does_not_repeat_it() -> None:
     async def story() -> None:
         async with a_fleet(SURGE | {"times": 2.0}) as fleet:
-            assert await fleet.play_until(330) == 0
+            await fleet.play_until_changes(3)
+            assert await fleet.play_until(fleet.second + 40) == 0
             assert [south for _, south, _ in fleet.counts] == [8, 16, 12, 16]
             await fleet.world.kill(fleet.world.acting)
             fleet.world.boot()

@@ -11,7 +11,15 @@ from failover.model.guard_settings import GuardSettings
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind, RunId
 from failover.model.inventory import Autoscaler, Demand, Resources
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import Mode, OnShortage, PlacementRule, Spread, Strategy, WhenUnsatisfiable
+from failover.model.policy import (
+    Mode,
+    OnShortage,
+    PlacementRule,
+    Spread,
+    StatedLoad,
+    Strategy,
+    WhenUnsatisfiable,
+)
 from failover.model.schedule import Window
 from failover.model.snapshot import Reservation
 from failover.model.verdict import VerdictKind
@@ -115,6 +123,11 @@ def windowed(**more: Any) -> World:
     day = Window(name="day", cron="0 8 * * *", timezone="UTC", duration_s=32400.0, **more)
     world = World(applications=[application(windows=(day,))])
     world.windows = {"shop": "day"}
+    return world
+
+
+def lightly_loaded(world: World) -> World:
+    world.applications = [replace(shop, load=StatedLoad(utilisation=0.3)) for shop in world.applications]
     return world
 
 
@@ -318,9 +331,9 @@ STORIES: dict[str, Callable[[], Plan]] = {
     "rebalance_leaves_autoscalers_alone": lambda: rebalanced(
         lopsided().hold("east", state(ref(), 12, autoscaler=SCALER))
     ),
-    "rebalance_into_a_window": lambda: rebalanced(windowed(weights=((EAST, 4),))),
+    "rebalance_into_a_window": lambda: rebalanced(lightly_loaded(windowed(weights=((EAST, 4),)))),
     "rebalance_empties_a_cluster_and_its_names": lambda: rebalanced(windowed(weights=((EAST, 0),))),
-    "rebalance_to_where_it_is_cheap": lambda: rebalanced(strategy(Strategy.COST), moves=4),
+    "rebalance_to_where_it_is_cheap": lambda: rebalanced(lightly_loaded(strategy(Strategy.COST)), moves=4),
     "rebalance_out_of_a_cordoned_region": lambda: rebalanced(lopsided().cordon("east")),
 }
 

@@ -254,14 +254,14 @@ def test_the_decision_about_north(case: str) -> None:
     ("fields", "wait_s"),
     [
         ({}, 0),
-        ({"start_s": 20}, 0),
-        ({"start_s": 60}, 36),
+        ({"start_s": 20}, 2),
+        ({"start_s": 60}, 45),
         ({"start_s": 600}, 90),
         ({"start_s": 60, "floor": 66}, 0),
         ({"start_s": 60, "load": measured(60)}, 0),
-        ({"start_s": 60, "load": measured(100)}, 60),
+        ({"start_s": 60, "load": measured(100)}, 72),
         ({"start_s": 60, "load": stated(80, collapses=False)}, 0),
-        ({"start_s": 50, "load": stated(64, collapses=True)}, 20),
+        ({"start_s": 50, "load": stated(64, collapses=True)}, 28),
     ],
 )
 def test_slow_pods_get_a_head_start(fields: Fields, wait_s: int) -> None:
@@ -270,7 +270,7 @@ def test_slow_pods_get_a_head_start(fields: Fields, wait_s: int) -> None:
 
 @pytest.mark.parametrize("share", [0.3, 1])
 def test_an_overloaded_survivor_stays_until_its_errors_have_faded(share: float) -> None:
-    overloaded = fleet(fails(1) | suspended(DEAD, 900), fails(share), ready=(0, 4, 12))
+    overloaded = fleet(fails(1) | suspended(DEAD, 900), fails(share), ready=(0, 4, 8))
     assert decided(overloaded, "south") == "overloaded"
     known, relieved = decide_addresses(overloaded, {}).times, fleet({}, fails(share))
     assert decided(relieved, "south", known) == "overloaded"
@@ -278,7 +278,7 @@ def test_an_overloaded_survivor_stays_until_its_errors_have_faded(share: float) 
 
 
 @pytest.mark.parametrize(
-    ("dead_s", "ready", "expected"), [(40, 12, "dead 0"), (20, 12, "overloaded"), (40, 8, "dead 0")]
+    ("dead_s", "ready", "expected"), [(40, 12, "dead 0"), (20, 8, "overloaded"), (40, 8, "dead 0")]
 )
 def test_a_cluster_that_died_before_it_took_over_is_not_taken_for_overloaded(
     dead_s: float, ready: int, expected: str
@@ -288,6 +288,10 @@ def test_a_cluster_that_died_before_it_took_over_is_not_taken_for_overloaded(
     found = replace(south["health"].failures[0], since_mono=-dead_s)
     south["health"] = replace(south["health"], failures=(found,))
     assert decided(fleet(DEAD_OUT, south, ready=(0, 4, ready)), "south") == expected
+
+
+def test_a_collapsed_survivor_gets_relief_once_another_cluster_carries_all_clients() -> None:
+    assert decided(fleet(fails(1) | suspended(DEAD, 900), fails(1), ready=(0, 4, 12)), "south") == "dead 0"
 
 
 def test_a_second_lost_cluster_is_not_taken_for_overloaded() -> None:

@@ -256,7 +256,7 @@ def test_during_a_move_the_cluster_with_most_of_the_clients_keeps_the_replicas_t
     world.record_sets = [replace(records(address("north"), address("west")), weights=(90, 10))]
     served = (replace(wanted(WEB, 9), traits=replace(wanted(WEB).traits, selected=True)),)
     world.releases = [replace(release(), clusters=dict.fromkeys(THREE, served))]
-    assert totals(deploy(world)) == {"north": (7, 6), "west": (6, 3)}
+    assert totals(deploy(world)) == {"north": (7, 7), "west": (6, 2)}
 
 
 def test_a_version_proves_itself_where_it_is_already_unless_that_cluster_cannot_be_asked() -> None:

@@ -8,7 +8,7 @@ import pytest
 from failover.model.ids import ApplicationName
 from failover.model.inventory import Autoscaler
 from failover.model.plan import Plan, RunKind
-from failover.model.policy import PlacementRule, Strategy
+from failover.model.policy import PlacementRule, StatedLoad, Strategy
 from failover.model.schedule import Window
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitReadyStep
 from failover.model.verdict import VerdictKind
@@ -83,12 +83,18 @@ def test_a_cluster_that_ends_with_nothing_leaves_its_names_first() -> None:
     assert set(release.needs) <= set(waits), "the old answer is gone before the cluster is emptied"
 
 
-def test_a_cluster_keeps_two_thirds_of_the_replicas_that_its_clients_need() -> None:
+def test_no_replica_gets_more_clients_than_it_was_seen_to_carry() -> None:
     rules = (PlacementRule(cluster=EAST, weight=7), *placed("north", "west"))
     world = World(applications=[application(workloads=(workload(clusters=rules),))])
-    assert totals(rebalance(world)) == {"east": (6, 10), "north": (6, 4), "west": (6, 4)}
+    assert totals(rebalance(world)) == {"east": (6, 6), "north": (6, 6), "west": (6, 6)}
     by_weight = rebalance(world, overrides=frozenset({"capacity-floor"}))
     assert totals(by_weight) == {"east": (6, 14), "north": (6, 2), "west": (6, 2)}
+
+
+def test_a_stated_load_allows_one_step_of_a_quarter() -> None:
+    rules = (PlacementRule(cluster=EAST, weight=7), *placed("north", "west"))
+    shop = application(workloads=(workload(clusters=rules),), load=StatedLoad(utilisation=0.2))
+    assert totals(rebalance(World(applications=[shop]))) == {"east": (6, 8), "north": (6, 5), "west": (6, 5)}
 
 
 def test_a_cluster_that_has_served_its_clients_with_few_replicas_needs_no_more() -> None:

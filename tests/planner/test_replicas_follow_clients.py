@@ -97,13 +97,13 @@ def test_weights_that_are_edited_during_a_move_overload_no_cluster_at_the_failba
     stage = shop()
     stage.lose(EAST)
     edited(stage, rules=(PlacementRule(cluster=EAST, weight=10), *placed(NORTH, WEST))).fail_back(EAST)
-    assert (running(stage), differences(stage)) == ({EAST: 6, NORTH: 3, WEST: 3}, [])
+    assert (running(stage), differences(stage)) == (dict.fromkeys(THREE, 4), [])
 
 
 def test_a_rebalance_relieves_overloaded_clusters_whatever_their_weights() -> None:
     stage = shop().set(EAST, 10).set(NORTH, 1).set(WEST, 1)
     edited(stage, rules=(PlacementRule(cluster=EAST, weight=10), *placed(NORTH, WEST))).rebalance()
-    assert running(stage) == {EAST: 6, NORTH: 3, WEST: 3}
+    assert running(stage) == dict.fromkeys(THREE, 4)
 
 
 def test_a_sync_waits_for_starting_replicas_before_it_sends_clients_to_them() -> None:

@@ -19,6 +19,7 @@ CHANGED_DEFAULTS = {
     "Fleet.spec.providers[].regions[].datacenters[].clusters[].probe.port": (443, None),
     "Application.spec.resumeCronJobs": ("when-silent", "when-suspended"),
     "Application.spec.steps[].ifLost": ("skip", "later"),
+    "Application.spec.traffic": ("after-capacity", None),
 }
 """The defaults of policy fields that were changed on purpose, as (before, now). CHANGELOG.md has an upgrade step for each."""
 

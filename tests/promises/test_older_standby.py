@@ -12,7 +12,7 @@ from failover.lab.virtual import run_virtual
 from failover.model import api
 from failover.model.codec import canonical_json
 from failover.model.errors import UsageError
-from failover.model.policy import OnShortage
+from failover.model.policy import OnShortage, StatedLoad
 from tests.controller import test_drill_evidence as evidence
 from tests.controller import test_standby_drills as drills
 from tests.controller.test_intended_state import ended, start
@@ -154,7 +154,8 @@ def test_a_placement_edit_during_a_move(*, upgraded: bool) -> None:
         (shop,) = policy().applications
         first, *others = shop.workloads[0].placement
         web = replace(shop.workloads[0], placement=(replace(first, weight=2 * first.weight), *others))
-        edit = policy(applications=(replace(shop, workloads=(web,)),), generation="fedcba9876543210")
+        edited = replace(shop, workloads=(web,), load=StatedLoad(utilisation=0.3))
+        edit = policy(applications=(edited,), generation="fedcba9876543210")
         await fleet.controller.in_force.use_policy(edit)
         await start(fleet, "failback", domain="cluster/north-1", overrides=["not-stable"])
         text = canonical_json(await fleet.controller.context.ports.store.entries(after=0, limit=10_000))

@@ -35,7 +35,9 @@ def lost(then: Any, now: Any, place: str = "policy") -> Iterator[str]:
 @pytest.mark.parametrize("folder", RECORDED, ids=lambda folder: f"{folder.parent.name}-{folder.name}")
 def test_old_policies_mean_what_they_meant(folder: Path) -> None:
     then = json.loads(folder.with_suffix(".json").read_text())
-    found = list(lost(then, doors.meaning(folder)))
+    # The default of mode auto has changed on purpose. CHANGELOG.md has the upgrade step.
+    changed = "traffic was 'after-capacity' and is 'adaptive'"
+    found = [line for line in lost(then, doors.meaning(folder)) if not line.endswith(changed)]
     assert not found, "\n".join(found)
 
 

@@ -40,7 +40,7 @@ CAUGHT = (
     ("control-plane-is-enough", "I3", 2),
     ("control-plane-is-enough", "I1", 2),
     ("prepares-too-much", "I4", 1),
-    ("scales-up-any-application", "I4", 1),
+    ("scales-up-any-cluster", "I4", 1),
     ("keeps-what-it-prepared", "I4", 11),
     ("deaf-to-heartbeats", "I4", 1),
     ("local-faults-count", "I5", 1),

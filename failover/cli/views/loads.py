@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 
+from failover.model.overloads import REMEMBERED
 from failover.status.document import LoadRow, PresentLoadRows
 
 LoadRows = Mapping[str, LoadRow]
@@ -33,6 +34,11 @@ def present_load_lines(loads: PresentLoadRows, cluster: str) -> Iterator[str]:
     """The cluster's load, and what its removal from DNS or its return would make of all loads."""
     if row := loads["now"].get(cluster):
         yield f"load {_figure(row)}{_source(row)}"
+    for workload, failed in loads.get("failed", {}).get(cluster, {}).items():
+        yield (
+            f"{workload} failed with {failed['replicas']} ready for {round(100 * failed['share'])} % of the clients, "
+            f"until it got more replicas ({failed['at'][:10]}); that is remembered for {REMEMBERED.days} days"
+        )
     for change, then in (
         ("left", loads["without"].get(cluster)),
         ("returned to", loads["with_return"].get(cluster)),

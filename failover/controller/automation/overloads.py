@@ -12,7 +12,14 @@ from failover.health.checks.significance import FAILURES_MIN
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.overloads import RiseRule
 from failover.model.policy import Application, Mode, WorkloadRef
-from failover.model.service import ApplicationPlace, FailureCause, ServiceHealth, ServiceReader
+from failover.model.service import (
+    CHECK_CAUSES,
+    OVERLOAD_CAUSES,
+    ApplicationPlace,
+    FailureCause,
+    ServiceHealth,
+    ServiceReader,
+)
 from failover.model.suspensions import AddressReason
 from failover.model.values import replace
 from failover.model.verdict import VerdictKind
@@ -222,7 +229,8 @@ class OverloadWatch:
 
     def _errors(self, place: ApplicationPlace, health: ServiceHealth, rise: Rise | None) -> Errors | None:
         failure = health.failure_for(ServiceReader.RISE)
-        if failure is None:
+        # An application is also down for an expired certificate or a missing route, which no replica mends.
+        if failure is None or any(other.cause in CHECK_CAUSES - OVERLOAD_CAUSES for other in health.failures):
             return None
         now = self._context.now().mono
         errors = Errors(

@@ -44,7 +44,7 @@ async def autoscale(world: TrueState) -> None:
 
 
 def _report_cpu(world: TrueState, cluster: ClusterName, workload: InMemoryWorkload) -> None:
-    """The replicas reach their limit long before their CPU does, so this figure promises capacity that they lack."""
+    """The replicas reach their limit long before their CPU does, so this figure shows capacity that they lack."""
     at_limit, autoscaler = world.behaviour.cpu_at_limit, workload.autoscaler
     if at_limit is None or autoscaler is None or not workload.ready:
         return

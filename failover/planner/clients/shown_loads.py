@@ -5,6 +5,7 @@ from fractions import Fraction
 from math import inf
 
 from failover.model.ids import ApplicationName, ClusterName, Domain, DomainKind
+from failover.model.overloads import FailedCount
 from failover.model.plan import ApplicationPlan, Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, Policy
@@ -52,6 +53,8 @@ class PresentLoads:
     now: Loads
     without: Mapping[ClusterName, Loads]
     with_return: Mapping[ClusterName, Loads]
+    failed: Mapping[ClusterName, Mapping[str, FailedCount]]
+    """By workload, the replica counts that are remembered to have been too few."""
 
 
 def planned_loads(snapshot: Snapshot, policy: Policy, plan: Plan) -> dict[ApplicationName, PlannedLoads]:
@@ -123,10 +126,15 @@ def present_loads(fleet: FleetView, application: Application) -> PresentLoads | 
         if moved := outlook.without([cluster]) or _standby_shares(outlook, application, failing):
             without[cluster] = _loads(outlook, moved)
     absent = sorted(outlook.usual_shares.keys() - shares.keys())
+    failed: dict[ClusterName, dict[str, FailedCount]] = {}
+    for (name, cluster, ref), count in fleet.snapshot.failed_counts.items():
+        if name == application.name:
+            failed.setdefault(cluster, {})[str(ref)] = count
     return PresentLoads(
         now=_loads(outlook, shares),
         without=without,
         with_return={cluster: _loads(outlook, outlook.with_returned({cluster: 100})) for cluster in absent},
+        failed=failed,
     )
 
 

@@ -91,7 +91,7 @@ MUTANTS = (
     Mutant(name="hasty-with-flapping", about="takes clients from a region that failed a few times", caught_by=("I4",), patches=health_and_execution.hasty_with_flapping, faults=("region-flapping", "data-plane-gray")),
     Mutant(name="control-plane-is-enough", about="treats a region as down when only its API server is", caught_by=("I4", "I3", "I1"), patches=health_and_execution.control_plane_is_enough, faults=("control-plane-down", "control-plane-silent", "control-plane-500")),
     Mutant(name="prepares-too-much", about="changes names and starts single writers before a loss is confirmed", caught_by=("I4",), patches=moves.prepares_too_much, faults=LOST),
-    Mutant(name="scales-up-any-application", about="adds replicas in the failing cluster without `traffic: adaptive`", caught_by=("I4",), patches=moves.scales_up_any_application, faults=("application-broken",)),
+    Mutant(name="scales-up-any-cluster", about="adds replicas in clusters in which no request fails", caught_by=("I4",), patches=moves.scales_up_any_cluster, faults=("application-broken",)),
     Mutant(name="keeps-what-it-prepared", about="never removes what it added for a loss that did not come", caught_by=("I4",), patches=moves.keeps_what_it_prepared, faults=("region-back-too-early", "region-flapping")),
     Mutant(name="deaf-to-heartbeats", about="treats an isolated cluster that sends heartbeats as down", caught_by=("I4",), patches=health_and_execution.deaf_to_heartbeats, faults=("region-isolated",)),
     Mutant(name="local-faults-count", about="counts a vantage's own faults as the region's", caught_by=("I5", "I3", "I1", "I4"), patches=health_and_execution.local_counts, faults=("vantages-at-fault-with-a-region", "controller-vantage-local-faults")),

@@ -71,19 +71,20 @@ def prepares_too_much() -> list[Patch]:
     ]
 
 
-def scales_up_any_application() -> list[Patch]:
-    from failover.controller.automation.failing_places import CallCause, FailingPlaces
-    from failover.planner.moves import scale_up
+def scales_up_any_cluster() -> list[Patch]:
+    from failover.controller.automation.overloads import OverloadWatch
+    from failover.planner.overload.situation import Errors
 
-    usual = FailingPlaces._outage_call
+    usual = OverloadWatch._place
 
-    def as_overload(*arguments: Any) -> Any:
-        return replace(usual(*arguments), cause=CallCause.OVERLOAD)
+    def every_place(watch: Any, failing: Any) -> Any:
+        applications = watch._context.policy.applications
+        return {(own.name, cluster) for own in applications for cluster in own.clusters}
 
-    return [
-        (FailingPlaces, "_outage_call", as_overload),
-        (scale_up, "overloaded_shares", lambda fleet, application: dict.fromkeys(fleet.sources, 1)),
-    ]
+    def as_failing(*arguments: Any) -> Any:
+        return replace(usual(*arguments), errors=Errors(share=0.3, since_mono=0.0, outlier=True))
+
+    return [(OverloadWatch, "_places_to_watch", every_place), (OverloadWatch, "_place", as_failing)]
 
 
 def keeps_what_it_prepared() -> list[Patch]:
