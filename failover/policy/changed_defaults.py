@@ -423,7 +423,7 @@ CHANGED_DEFAULTS = (
     ChangedDefault(
         name="traffic-is-adaptive",
         concerned=_names_without_traffic,
-        change="in mode auto, a failing cluster's address now leaves DNS within seconds, and returns by itself",
+        change="in mode auto, a failing cluster's address may now leave DNS within seconds, and its clients return by themselves",
         keep="To move clients only after a confirmed outage, write `traffic: after-capacity`",
     ),
 )

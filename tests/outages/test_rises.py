@@ -5,6 +5,8 @@ from dataclasses import replace
 
 import pytest
 
+from failover.cli import render
+from failover.cli.views.explain import explain
 from failover.lab.virtual import run_virtual
 from failover.model.policy import TrafficOrder
 from tests.outages.physics import WORKLOADS
@@ -63,10 +65,25 @@ def test_a_surge_gets_replicas_which_go_in_steps_after_it() -> None:
     run_virtual(story())
 
 
+def test_explain_shows_the_count_that_failed(capsys) -> None:
+    async def story() -> None:
+        async with a_fleet(SURGE) as fleet:
+            await fleet.play_until(100)
+            status = fleet.world.leader().status() | {"controller": "acting", "age_s": 0.0}
+            explain(status, "shop", render.Format.TABLE)
+
+    run_virtual(story())
+    shown = " ".join(capsys.readouterr().out.split())
+    assert shown.count("deployment/shop/web failed with 8 ready for 33 % of the clients") == 1
+
+
 def test_a_step_down_that_fails_is_reversed_and_a_new_leader_does_not_repeat_it() -> None:
     async def story() -> None:
         async with a_fleet(SURGE | {"times": 2.0}) as fleet:
+            await fleet.play_until_changes(2)
+            stepped_at = fleet.second
             await fleet.play_until_changes(3)
+            assert fleet.second - stepped_at < 45
             assert await fleet.play_until(fleet.second + 40) == 0
             assert [south for _, south, _ in fleet.counts] == [8, 16, 12, 16]
             await fleet.world.kill(fleet.world.acting)

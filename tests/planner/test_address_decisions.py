@@ -180,6 +180,10 @@ CASES = {
     "a pod restarts, and nothing fails": (fleet(DEAD_OUT, ready=(4, 3, 4)), "still-failing"),
     "one lossy network": (fleet(DEAD_OUT, fails(0.1), ready=SHORT), "still-failing"),
     "the busiest cluster collapses": (fleet(DEAD_OUT, fails(1), ready=(4, 4, 5)), "undo 100"),
+    "the busiest cluster was lost for a moment": (
+        fleet(DEAD_OUT, fails(1) | {"was_lost": True}, ready=(4, 4, 5)),
+        "still-failing",
+    ),
     "a second cluster dies, and its peer bears as much": (
         fleet(DEAD_OUT, fails(1), ready=SHORT),
         "still-failing",

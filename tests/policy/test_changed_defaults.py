@@ -1,6 +1,7 @@
 """Each row of the table names the applications that it changes, and no longer once they state what they want."""
 
 import json
+from copy import deepcopy
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -160,6 +161,36 @@ def test_dns_names(tmp_path: Path, fields: dict[str, Any], has_ipv6: bool, expec
     assert named(pushed(tmp_path, shop(dns=names, connectionDrain="0s"), zone_document)).keys() == expected
     unstated = named(pushed(tmp_path, shop(dns=names), zone_document))
     assert unstated.keys() == {*expected, "moves-spare-connections"}
+
+
+@pytest.mark.parametrize(
+    ("fields", "is_adaptive", "is_named"),
+    [
+        ({"mode": "auto"}, True, True),
+        ({"mode": "auto", "traffic": "adaptive"}, True, False),
+        ({"mode": "auto", "traffic": "after-capacity"}, False, False),
+        ({"mode": "auto", "steps": [PROMOTE, FOLLOW]}, False, False),
+        ({"mode": "recommend"}, False, False),
+    ],
+)
+def test_traffic_is_adaptive_where_it_is_allowed(tmp_path, fields, is_adaptive, is_named) -> None:
+    server = {"address": "192.0.2.53"}
+    zone = {"apex": "example.test", "primary": server, "authoritative": [server], "tsigKeyFile": "kubeconfig"}
+    names = [{"name": "shop.example.test", "publish": "first"}]
+    file = write_policy(tmp_path, shop(dns=names, **fields), document("DNSZone", "main", zone)) / "fleet.yaml"
+    fleet = yaml.safe_load(file.read_text())
+    references = [
+        {"name": f"r{number}", "address": f"192.0.2.{number}", "port": 443} for number in (101, 102, 103)
+    ]
+    fleet["spec"]["vantages"] = [
+        {"name": name, "controller": True, "references": deepcopy(references)} for name in ("a", "b", "c")
+    ]
+    for region in fleet["spec"]["providers"][0]["regions"]:
+        region["datacenters"][0]["clusters"][0]["fence"] = "best-effort"
+    file.write_text(yaml.safe_dump(fleet))
+    bundle = bundle_of(load(tmp_path, elsewhere=True), tmp_path, b"")
+    assert (load_bundle(bundle).policy.applications[0].traffic == "adaptive") is is_adaptive
+    assert ("traffic-is-adaptive" in named(bundle)) is is_named
 
 
 def with_manifest(folder: Path, item: dict[str, Any], **fields: Any) -> Bundle:

@@ -153,7 +153,10 @@ def test_a_placement_edit_during_a_move(*, upgraded: bool) -> None:
         await ended(fleet)
         (shop,) = policy().applications
         first, *others = shop.workloads[0].placement
-        web = replace(shop.workloads[0], placement=(replace(first, weight=2 * first.weight), *others))
+        web = replace(
+            shop.workloads[0],
+            placement=(replace(first, weight=4), *(replace(rule, weight=3) for rule in others)),
+        )
         edited = replace(shop, workloads=(web,), load=StatedLoad(utilisation=0.3))
         edit = policy(applications=(edited,), generation="fedcba9876543210")
         await fleet.controller.in_force.use_policy(edit)

@@ -8,7 +8,8 @@ from failover.controller.automation.address_situation import pod_start_times
 from failover.controller.decisions.addresses import fleet_as_sent
 from failover.controller.state.context import Context
 from failover.execution.runs.rises import RiseEntry, standing_rise
-from failover.health.checks.significance import FAILURES_MIN
+from failover.health.checks.samples import HEALTHY_SHARE
+from failover.health.checks.significance import FAILURES_MIN, significantly_exceeds
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.overloads import RiseRule
 from failover.model.policy import Application, Mode, WorkloadRef
@@ -86,7 +87,7 @@ class OverloadWatch:
         self._next_decision, self._rests_until = ended + DECIDE_EVERY_S, ended + REST_FACTOR * (ended - began)
 
     def _places_to_watch(self, failing: Mapping[ApplicationPlace, ServiceHealth]) -> set[ApplicationPlace]:
-        """Those that fail, are suspended, or have a rise. A lost cluster takes no replicas, and would only cost time."""
+        """Those that fail, are suspended, or have a rise or a recent step down. A lost cluster takes no replicas, and would only cost time."""
         context, history = self._context, self._context.history
         rises = {}
         for place, entries in history.rises.items():
@@ -98,6 +99,7 @@ class OverloadWatch:
         places |= {
             place for place, rise in rises.items() if rise.outcome not in (Outcome.HELPED, Outcome.NEEDLESS)
         }
+        places |= {place for place in history.rises if self._watched_step(place)}
         verdicts = context.judgement.verdicts
         lost = {
             verdict.subject.cluster
@@ -121,6 +123,10 @@ class OverloadWatch:
             after={row.workload: row.after for row in entry.rows},
             ready_before={row.workload: min(row.ready, row.before) for row in entry.rows},
         )
+
+    def _watched_step(self, place: ApplicationPlace) -> RiseEntry | None:
+        step = self._context.history.rises.get(place, {}).get(RiseRule.STEP_DOWN)
+        return step if self._context.now().mono - self._mono_of(step) < 2 * WATCH_S else None
 
     def _mono_of(self, entry: RiseEntry | None) -> float:
         now = self._context.now()
@@ -186,7 +192,8 @@ class OverloadWatch:
             cluster=cluster,
             replicas=replicas,
             has_clients=has_clients,
-            errors=self._errors(place, health, rise) if health else None,
+            errors=(self._errors(place, health, rise) if health else None)
+            or self._errors_of_step(place, rise),
             rise=rise,
             has_extra_clients=outlook.has_extra_clients(cluster),
             is_suspended=is_suspended,
@@ -209,9 +216,8 @@ class OverloadWatch:
         cluster: ClusterName,
         share: Fraction,
     ) -> dict[WorkloadRef, Replicas]:
-        step = self._context.history.rises.get((application.name, cluster), {}).get(RiseRule.STEP_DOWN)
-        is_watched = self._context.now().mono - self._mono_of(step) < 2 * WATCH_S
-        before_step = {row.workload: row.before for row in step.rows} if step and is_watched else {}
+        step = self._watched_step((application.name, cluster))
+        before_step = {row.workload: row.before for row in step.rows} if step else {}
         replicas = {}
         for workload, state, most in workloads_that_may_rise(fleet, application, cluster):
             need = outlook.needs[workload.ref]
@@ -251,6 +257,19 @@ class OverloadWatch:
         # A collapse outlasts its overload, so its first errors say nothing.
         tally = self._context.checks.tally_since(*place, rise.ready_mono + rise.settling_s)
         return replace(errors, share_since_ready=tally.share) if tally.among >= REQUESTS_MIN else errors
+
+    def _errors_of_step(self, place: ApplicationPlace, rise: Rise | None) -> Errors | None:
+        """The errors that a step down has caused. One replica too few fails so little that the checks need minutes to say so."""
+        if (step := self._watched_step(place)) is None:
+            return None
+        stepped_mono = self._mono_of(step)
+        tally = self._context.checks.tally_since(*place, stepped_mono)
+        if rise is not None and stepped_mono < rise.opened_mono:
+            # The step is being reversed. The checks forget so few errors now and then, although they go on.
+            fails = self._context.now().mono <= rise.ready_mono
+        else:
+            fails = significantly_exceeds(tally.failed, tally.among, 100 * HEALTHY_SHARE)
+        return Errors(share=tally.share, since_mono=stepped_mono, outlier=True) if fails else None
 
     def _is_claimed(self, application: Application, cluster: ClusterName) -> bool:
         """Whether a failover waits for capacity for another application, which may run in this cluster."""

@@ -341,8 +341,10 @@ class ApplicationChecks:
         return worst_of(found) or CheckFinding(state=ServiceState.UNVERIFIED, sentence=NO_CHECK)
 
     def tally_since(self, cluster: ClusterName, at_mono: float) -> RequestTally:
-        """The requests since then of the cluster's failing check. Of several, the worst counts."""
-        tallies = (self._series[key].tally_since(at_mono) for key in self._failing if key.cluster == cluster)
+        """The requests since then of the cluster's worst check, among the failing ones if it has any."""
+        keys = [key for key in self._series if key.cluster == cluster]
+        failing = [key for key in keys if key in self._failing]
+        tallies = (self._series[key].tally_since(at_mono) for key in failing or keys)
         return max(tallies, key=lambda tally: (tally.share, tally.among), default=RequestTally())
 
     def is_spared(self, cluster: ClusterName) -> bool:
