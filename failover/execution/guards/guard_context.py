@@ -97,6 +97,7 @@ class GuardContext:
     deletions: Mapping[ApplicationName, Deletion] = field(default_factory=dict)
     databases: Mapping[DatabaseName, DatabaseState] = field(default_factory=dict)
     suspensions: Suspensions = field(default_factory=dict)
+    risen: frozenset[tuple[ApplicationName, ClusterName]] = frozenset()
     withheld: WithheldValues = field(default_factory=dict)
     step_ledgers: StepLedgers = field(default_factory=dict)
     volumes: VolumeStates = field(default_factory=dict)

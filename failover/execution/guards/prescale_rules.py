@@ -22,7 +22,7 @@ def prescales_applications(plan: Plan) -> bool:
 
 
 def needless_prescaling_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """Refuses to pre-scale for a cluster in which none of the plan's applications fails, is suspended or is withheld by DNS."""
+    """Refuses to pre-scale for a cluster in which none of the plan's applications fails, has risen, is suspended or is withheld."""
     applications = [one for one in situation.policy.applications if one.name in plan.changed]
     for cluster in plan.sources:
         if not any(_may_be_replaced(one, cluster, situation) for one in applications):
@@ -36,6 +36,9 @@ def _may_be_replaced(application: Application, cluster: ClusterName, situation: 
     if any(
         cluster in situation.withheld.get((one.zone, absolute_name(one.name)), ()) for one in application.dns
     ):
+        return True
+    if (application.name, cluster) in situation.risen:
+        # A step down is reversed for errors that are still too few to count as a failure.
         return True
     value = situation.service_of(application.name, cluster, None)
     suspension = situation.suspensions.get((application.name, cluster))
