@@ -88,7 +88,7 @@ _TABLE: tuple[tuple[str, str, RuleStrictness, str], ...] = (
     ("no-capacity", "I9", BY_NAME, "replicas go only to clusters of known capacity; an override assumes that the moved replicas fit"),
     ("foreign-record", "I11", BY_NAME, "while a DNS record points to no endpoint in the policy, its application is not drained and no address is added to it"),
     ("in-vain", "I11", BY_NAME, "a drain, rebalancing, failback or switchover leaves out an application whose move an obstacle certainly defeats, such as a tool that would revert it"),
-    ("application-down", "I11", BY_NAME, "an application is not scaled up in a cluster where clients cannot reach its running replicas"),
+    ("application-down", "I11", BY_NAME, "a move does not scale an application up in a cluster where clients cannot reach its running replicas"),
     ("source-unreachable", "I10", BY_NAME, "a drain stops replicas only in a cluster whose API server is reachable"),
     ("zone-unreadable", "I15", BY_NAME, "DNS records change only in readable zones; even with an override, changes to unreadable zones wait"),
     # single changes of replicas
