@@ -245,6 +245,14 @@ def _least_for_clients(
         name: replicas_needed(application, share * demand, Purpose.PLANNED, proven=share * proven)
         for name, share in shares.items()
     }
+    estimated = {name: replicas_needed(application, share * demand) for name, share in shares.items()}
+    is_overloaded = any(0 < running.get(name, 0) < count for name, count in estimated.items())
+    if is_overloaded and sum(least.values()) > sum(running.values()):
+        # Not every cluster can have its proven count, so all share the shortage.
+        least = {
+            name: max(estimated[name], count * sum(running.values()) // sum(least.values()))
+            for name, count in least.items()
+        }
     takeover = takeover_replicas(fleet, application, case.workload, shares)
     return within_maximums(case.workload, least), {
         name: count

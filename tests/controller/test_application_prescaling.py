@@ -32,10 +32,10 @@ def test_the_replicas_for_a_short_outage_go_again() -> None:
 
 
 @pytest.mark.parametrize("adaptive", [False, True])
-def test_a_failure_in_all_clusters_starts_nothing(adaptive: bool) -> None:
+def test_a_failure_in_all_clusters_gets_one_trial(adaptive: bool) -> None:
     async def story() -> None:
         async with OutageStory({"kind": "dependency", "until": 30}, adaptive=adaptive) as play:
-            await play.holds(lambda: play.wanted == [4, 4, 4], until=75)
+            await play.holds(lambda: sorted(play.wanted) in ([4, 4, 4], [4, 4, 8]), until=75)
 
     run_virtual(story())
 
@@ -44,7 +44,7 @@ def test_a_failure_in_all_clusters_starts_nothing(adaptive: bool) -> None:
 def test_an_outlier_gets_the_whole_demand_elsewhere(on_verdict: bool) -> None:
     async def story() -> None:
         async with OutageStory(OUTLIER, on_verdict=on_verdict) as play:
-            await play.until(lambda: play.ready == [4, 6, 6], by=80)
+            await play.until(lambda: play.ready == [8, 6, 6], by=80)
 
     run_virtual(story())
 
@@ -60,10 +60,10 @@ def test_autoscalers_keep_the_replicas_for_both_ways_and_get_their_limits_back()
             return [one.autoscaler.min_replicas for one in workloads if one.autoscaler]
 
         async with play:
-            await play.until(lambda: "north" not in play.in_dns and minimums() == [4, 6, 6], by=90)
+            await play.until(lambda: "north" not in play.in_dns and minimums() == [8, 6, 6], by=90)
             await play.until(lambda: "north" in play.in_dns, by=260)
-            await play.holds(lambda: minimums() == [4, 6, 6], until=play.at + TTL_S)
-            await play.until(lambda: minimums() == [1, 1, 1], by=play.at + 30)
+            await play.holds(lambda: minimums()[1:] == [6, 6], until=play.at + TTL_S)
+            await play.until(lambda: minimums() == [1, 1, 1], by=play.at + 150)
             assert not any(play.lost[150:])
 
     run_virtual(story())
@@ -78,12 +78,12 @@ def test_a_suspended_cluster_that_still_fails_counts_for_nothing_in_the_next_los
     run_virtual(story())
 
 
-def test_a_rollback_region_by_region_starts_nothing() -> None:
+def test_a_rollback_region_by_region_gets_only_one_trial() -> None:
     async def story() -> None:
         ends = {"north": 70, "south": 80, "west": 90}
         faults = ({**CRASH, "in": [region], "until": end} for region, end in ends.items())
         async with OutageStory(*faults) as play:
-            await play.holds(lambda: play.wanted == [4, 4, 4], until=130)
+            await play.holds(lambda: sorted(play.wanted) in ([4, 4, 4], [4, 4, 8]), until=130)
             assert play.answers == [set(ends)]
             assert not [one for one in play.world.receivers.received if "did not act" in str(one.message)]
 

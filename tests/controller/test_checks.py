@@ -13,6 +13,7 @@ from failover.model.ids import ApplicationName
 from failover.model.inventory import Autoscaler
 from failover.model.notifier import Notifier, NotifierType
 from failover.model.observation import Observation, Outcome, ProbeDefinition, Signal
+from failover.model.plan import RunKind
 from failover.model.policy import DataProbe, Policy
 from failover.model.records import RecordSet, RecordType
 from failover.model.service import ServiceReader, failures_for
@@ -93,7 +94,10 @@ def test_a_failure_in_one_cluster_pages_once_moves_nothing_and_ends_with_its_cau
         assert await fleet.until(lambda: pages(fleet), seconds=55, step=1) >= 35
         assert re.fullmatch(f"OUTAGE: {said}", seen(fleet)[0])
         await fleet.clock.sleep(200)
-        assert (fleet.runs(), len(fleet.published())) == ([], 3)
+        # Errors that an overload could cause get a rise, which is taken back.
+        rises = 2 * (answer in (Answer.SERVER_ERROR, Answer.NO_ANSWER))
+        assert [run.plan.run_kind for run in fleet.runs()] == [RunKind.PREPARATION] * rises
+        assert len(fleet.published()) == 3
         fleet.paths.answers.clear()
         await fleet.until(lambda: pages(fleet)[1:], seconds=110, step=1)
         assert pages(fleet) == [("clients-fail/shop", "firing"), ("clients-fail/shop", "resolved")]

@@ -29,7 +29,12 @@ def check_limits(play: OutageStory) -> None:
     for shop, situation, codes in (
         (play.shop, now, []),
         (replace(play.shop, mode=Mode.APPROVE), now, ["mode"]),
-        (play.shop, replace(now, single_by_volume=frozenset({WEB})), ["not-adaptive"]),
+        (play.shop, replace(now, single_by_volume=frozenset({WEB})), []),
+        (
+            replace(play.shop, together=True),
+            replace(now, single_by_volume=frozenset({WEB})),
+            ["not-adaptive"],
+        ),
         (play.shop, replace(now, history=(back,) * 2), ["not-stable"]),
         (play.shop, replace(now, history=(back,) * 3), ["rate", "not-stable"]),
     ):

@@ -154,9 +154,8 @@ def test_each_reader_reacts_to_the_faults_that_concern_it(name: str, drain: Run)
             suspected |= bool(failing.calls())
             await fleet.clock.sleep(1)
         found = await reactions(fleet, drain) | {ServiceReader.PRESCALING: suspected}
-        assert found.keys() == set(ServiceReader) - {
-            ServiceReader.SUSPENSION
-        }  # see test_suspension_evidence.py
+        # test_suspension_evidence.py and test_checks.py have the readers that act only in mode auto.
+        assert found.keys() == set(ServiceReader) - {ServiceReader.SUSPENSION, ServiceReader.RISE}
         assert {one.name.lower() for one in found if found[one]} == set(expected.split())
         places = fleet.controller.status()["applications"][0]["clusters"]
         assert [one.get("failure", {}).get("cause") for one in places] == [None, None, cause]

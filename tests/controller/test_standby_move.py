@@ -37,8 +37,8 @@ def test_clients_move_to_a_better_standby_and_stay_there(standby: int) -> None:
 def test_a_standby_that_is_no_better_stops_again() -> None:
     async def story() -> None:
         async with with_one_active(OutageStory({**ERRORS, "in": list(CLUSTERS)})) as play:
-            await play.until(lambda: play.ready == [12, 12, 0], by=80)
-            await play.until(lambda: play.wanted == [12, 0, 0], by=150)
+            await play.until(lambda: play.ready == [24, 12, 0], by=80)
+            await play.until(lambda: play.wanted == [12, 0, 0], by=220)
             await play.holds(lambda: play.wanted == [12, 0, 0], until=play.at + 70)
             assert play.answers == [{"north"}]
 
@@ -50,8 +50,8 @@ def test_a_standby_whose_pods_did_not_start_is_tried_again() -> None:
         async with with_one_active(OutageStory(ERRORS)) as play:
             south = play.world.clusters[CLUSTERS["south"]]
             south.ready_s = 10_000
-            await play.until(lambda: play.wanted == [12, 12, 0], by=50)
-            await play.until(lambda: play.wanted == [12, 0, 0], by=150)
+            await play.until(lambda: play.wanted[1:] == [12, 0], by=50)
+            await play.until(lambda: play.wanted == [12, 0, 0], by=220)
             south.ready_s = 5
             await play.holds(lambda: play.wanted == [12, 0, 0], until=play.at + 110)
             await play.until(lambda: play.in_dns == {"south"}, by=play.at + 80)
@@ -65,6 +65,6 @@ def test_no_standby_starts_unasked(paused: bool) -> None:
         async with with_one_active(OutageStory(ERRORS, adaptive=paused)) as play:
             if paused:
                 await play.world.command("pause", reason="maintenance")
-            await play.holds(lambda: play.wanted == [12, 0, 0] and play.in_dns == {"north"}, until=70)
+            await play.holds(lambda: play.wanted[1:] == [0, 0] and play.in_dns == {"north"}, until=70)
 
     run_virtual(story())

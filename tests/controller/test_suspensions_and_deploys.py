@@ -101,7 +101,7 @@ async def test_an_outlier_by_prometheus_stays_out_during_a_deploy_and_returns_wi
         await fleet.until(lambda: published(fleet) == (NORTH, SOUTH), seconds=45, step=1)
         await web.command(verb="start")
         await fleet.until(lambda: versions(web)["west-1"] == NEW, seconds=400, step=1)
-        assert (published(fleet), list(web.replicas.values())) == ((NORTH, SOUTH), [3, 3, 2])
+        assert (published(fleet), list(web.replicas.values())) == ((NORTH, SOUTH), [3, 3, 4])
         await fleet.until(
             lambda: published(fleet) == ALL and set(versions(web).values()) == {NEW}, seconds=240, step=1
         )

@@ -12,6 +12,7 @@ from failover.model import api
 from failover.model.ids import ApplicationName, ClusterName, ScheduleName
 from failover.model.journal import JobFinished, RunState
 from failover.model.plan import RunKind
+from failover.model.policy import StatedLoad
 from failover.model.schedule import JobKind, Schedule, Window
 from failover.model.verdict import VerdictKind
 from tests.controller.test_region_loss_in_virtual_time import PERSON, a_healthy_fleet
@@ -32,7 +33,7 @@ async def add_window(fleet: FakeFleet, *, begins_in_s: float, duration_s: float 
         duration_s=duration_s,
         weights=((WEST, 4),),
     )
-    shop = replace(fleet.policy.applications[0], windows=(window,))
+    shop = replace(fleet.policy.applications[0], windows=(window,), load=StatedLoad(utilisation=0.3))
     await fleet.controller.in_force.use_policy(
         replace(fleet.policy, applications=(shop,), generation="00000000000000aa")
     )
@@ -65,7 +66,7 @@ def test_replicas_follow_the_window_and_come_back_at_its_end() -> None:
         assert runs(fleet)[0].actor == "schedule/window/shop/day"
         north, south, west = replicas_by_cluster(fleet)
         assert north + south + west == 18
-        assert west > 8
+        assert west == 8, "the others give at most a quarter"
         assert len(fleet.addresses("example-test", "shop.example.test.")) == 3
         told = [entry.entry for entry in fleet.disk.journal if isinstance(entry.entry, JobFinished)]
         assert told[0].sentence.startswith("window day of shop: run ")

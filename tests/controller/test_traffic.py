@@ -37,7 +37,7 @@ def conditions(fleet: DatabaseFleet) -> dict[str, str]:
 
 
 @pytest.mark.parametrize(("failing", "checked"), [((NORTH,), True), ((NORTH,), False), (CLUSTERS, True)])
-def test_failing_requests_page_once_and_move_nothing(failing: tuple[str, ...], checked: bool) -> None:
+def test_failing_requests_page_once_and_get_one_rise(failing: tuple[str, ...], checked: bool) -> None:
     async def story(fleet: DatabaseFleet) -> None:
         fail_in(fleet, *failing)
         expected = ["failing" if name in failing else "serving" for name in CLUSTERS]
@@ -53,7 +53,10 @@ def test_failing_requests_page_once_and_move_nothing(failing: tuple[str, ...], c
         fail_in(fleet)
         await fleet.until(lambda: pages(fleet)[1:], seconds=90, step=1)
         assert pages(fleet) == [("clients-fail/shop", "firing"), ("clients-fail/shop", "resolved")]
-        assert (fleet.runs(), seen(fleet)[1]) == ([], "serving")
+        assert ([run.plan.risen_places for run in fleet.runs()], seen(fleet)[1]) == (
+            [{(SHOP, NORTH)}],
+            "serving",
+        )
 
     play(story, measured_policy(checked=checked))
 

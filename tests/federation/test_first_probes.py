@@ -70,7 +70,9 @@ def objects(cluster: str, port: int) -> list[dict[str, Any]]:
 def begin_fleet(newcomer: Newcomer, folder: Path, port: int) -> str:
     for cluster in CLUSTERS:
         for items in ([definition(*one) for one in CUSTOM_KINDS.items()], objects(cluster, port)):
-            (folder / "objects.yaml").write_text("\n---\n".join(map(json.dumps, items)))
+            (folder / "objects.yaml").write_text(
+                json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
+            )
             newcomer.types(f"kubectl --context {cluster} create --validate=false -f objects.yaml")
     return newcomer.types(f"failover init {' '.join(CLUSTERS)} && failover validate")
 

@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import json
+import re
 import shutil
 import ssl
 import sys
@@ -37,6 +38,10 @@ def place(release: Path, tmp_path: Path) -> tuple[Path, Path, Path]:
     fleet = yaml.safe_load((policies / "fleet.yaml").read_text())
     with_known_tokens(fleet)
     (policies / "fleet.yaml").write_text(yaml.safe_dump(fleet))
+    for file in policies.glob("*.yaml"):
+        # The changelog's step that keeps the old default. Adaptive traffic gives the vantages more to do.
+        if "traffic:" not in (text := file.read_text()):
+            file.write_text(re.sub(r"(?m)^( +)mode: auto\b", r"\1traffic: after-capacity\n\g<0>", text))
     return release, Path(shutil.copytree(release / "state", tmp_path / "state")), policies
 
 

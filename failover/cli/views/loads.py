@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Mapping
 
-from failover.model.overloads import REMEMBERED
 from failover.status.document import LoadRow, PresentLoadRows
 
 LoadRows = Mapping[str, LoadRow]
@@ -37,7 +36,7 @@ def present_load_lines(loads: PresentLoadRows, cluster: str) -> Iterator[str]:
     for workload, failed in loads.get("failed", {}).get(cluster, {}).items():
         yield (
             f"{workload} failed with {failed['replicas']} ready for {round(100 * failed['share'])} % of the clients, "
-            f"until it got more replicas ({failed['at'][:10]}); that is remembered for {REMEMBERED.days} days"
+            f"until it got more replicas ({failed['at'][:10]})"
         )
     for change, then in (
         ("left", loads["without"].get(cluster)),

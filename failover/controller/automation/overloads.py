@@ -47,8 +47,6 @@ RISE_JUDGED_S = 1800.0
 """An older rise is no longer an answer to the present errors."""
 IN_FLIGHT_S = 3.0
 """A request that is answered this soon after pods became ready may not have reached them."""
-REQUESTS_MIN = 20
-"""Fewer requests do not tell whether errors have fallen by a third."""
 
 
 class OverloadWatch:
@@ -256,7 +254,8 @@ class OverloadWatch:
             return replace(errors, recent=False)
         # A collapse outlasts its overload, so its first errors say nothing.
         tally = self._context.checks.tally_since(*place, rise.ready_mono + rise.settling_s)
-        return replace(errors, share_since_ready=tally.share) if tally.among >= REQUESTS_MIN else errors
+        # A few lucky requests must not pass for an improvement, which would double the replicas again.
+        return replace(errors, share_since_ready=tally.share_at_most)
 
     def _errors_of_step(self, place: ApplicationPlace, rise: Rise | None) -> Errors | None:
         """The errors that a step down has caused. One replica too few fails so little that the checks need minutes to say so."""

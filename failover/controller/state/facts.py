@@ -94,6 +94,7 @@ class FactFinder:
             context.policy,
             context.leadership.acting(context.now()),
             context.people_version,
+            context.journal.owned,
             len(context.runs),
             [(run.id, run.state) for run in context.open_runs()],
             [(verdict.subject, verdict.kind, verdict.confirmed) for verdict in context.judgement.verdicts],

@@ -14,6 +14,7 @@ probability.
 BACKGROUND_SHARE, BACKGROUND_CHANCE = 0.01, 1.1e-10
 """A healthy application may fail 1 % of the hundred million checks that it gets in a year. Five failures in a row rule that out."""
 WORSE_TIMES, WORSE_DEVIATIONS = 2.0, 4.5
+BOUND_DEVIATIONS = 2.5
 
 
 class RequestTally(NamedTuple):
@@ -29,6 +30,12 @@ class RequestTally(NamedTuple):
     @property
     def share(self) -> float:
         return self.failed / self.among if self.among else 0.0
+
+    @property
+    def share_at_most(self) -> float:
+        """A share that the true one hardly exceeds: 0.52 for 5 of 20, and 0.33 for 50 of 200."""
+        spread = BOUND_DEVIATIONS * math.sqrt(self.failed * self.passed / max(1, self.among) + 1)
+        return min(1.0, (self.failed + spread) / self.among) if self.among else 1.0
 
     def plus(self, other: RequestTally) -> RequestTally:
         return RequestTally(self.failed + other.failed, self.among + other.among)

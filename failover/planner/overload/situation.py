@@ -81,7 +81,7 @@ class Errors:
     """Measured failures that an overload could cause.
 
     * `recent`: a request has failed in the last seconds. `averaged`: only Prometheus sees them, a minute late.
-    * `share_since_ready`: among the requests since the latest rise's pods were ready; None while those are too few.
+    * `share_since_ready`: the most that fails since the latest rise's pods were ready; None while that is unknown.
     """
 
     share: float
