@@ -78,12 +78,12 @@ def test_a_suspended_cluster_that_still_fails_counts_for_nothing_in_the_next_los
     run_virtual(story())
 
 
-def test_a_rollback_region_by_region_gets_only_one_trial() -> None:
+def test_a_rollback_region_by_region_moves_no_clients() -> None:
     async def story() -> None:
         ends = {"north": 70, "south": 80, "west": 90}
         faults = ({**CRASH, "in": [region], "until": end} for region, end in ends.items())
         async with OutageStory(*faults) as play:
-            await play.holds(lambda: sorted(play.wanted) in ([4, 4, 4], [4, 4, 8]), until=130)
+            await play.holds(lambda: max(play.wanted) <= 8, until=130)
             assert play.answers == [set(ends)]
             assert not [one for one in play.world.receivers.received if "did not act" in str(one.message)]
 

@@ -25,8 +25,6 @@ def address_situation(context: Context, fleet: FleetView, application: Applicati
     outlook = outlook_of(fleet, application, health)
     shares, usual_shares = outlook.shares, outlook.usual_shares
     rises = {name: rise for name in clusters if (rise := context.rises.get((application.name, name)))}
-    # Requests that are lost on their way say nothing about the load.
-    lossy = context.checks.logs.lossy_clusters(guards.now.mono)
     places = []
     for cluster in (
         cluster for cluster in outlook.clients.clusters if cluster in context.policy.fleet.region_of
@@ -44,7 +42,9 @@ def address_situation(context: Context, fleet: FleetView, application: Applicati
                 suspension=guards.suspensions.get((application.name, cluster)),
                 absence=absence,
                 was_lost=_was_lost(context, cluster),
-                awaits_rise=cluster in rises and rises[cluster].is_pending and cluster not in lossy,
+                awaits_rise=cluster in rises
+                and rises[cluster].is_pending
+                and not context.checks.is_lossy(application.name, cluster),
             )
         )
     return AddressSituation(

@@ -10,6 +10,7 @@ from failover.controller.state.context import Context
 from failover.execution.runs.rises import RiseEntry, standing_rise
 from failover.health.checks.samples import HEALTHY_SHARE
 from failover.health.checks.significance import FAILURES_MIN, significantly_exceeds
+from failover.model.checks import RECENT_FAILURE_S
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.overloads import RiseRule
 from failover.model.policy import Application, Mode, WorkloadRef
@@ -45,6 +46,8 @@ DECIDE_EVERY_S = 2.0
 REST_FACTOR = 10.0
 RISE_JUDGED_S = 1800.0
 """An older rise is no longer an answer to the present errors."""
+OLD_ERRORS_S = 60.0
+"""Errors that are this old when they are first seen must prove that they go on."""
 IN_FLIGHT_S = 3.0
 """A request that is answered this soon after pods became ready may not have reached them."""
 
@@ -57,7 +60,8 @@ class OverloadWatch:
         self.decisions: dict[ApplicationName, RiseDecision] = {}
         self.overloaded: dict[ApplicationName, Collection[ClusterName]] = {}
         """The clusters that fail under other clusters' clients."""
-        self._watched: set[ApplicationPlace] = set()
+        self._watched: dict[ApplicationPlace, float] = {}
+        """The places that are watched, and since when."""
         self._next_decision = self._rests_until = -inf
         self._ready: dict[ApplicationPlace, tuple[int, float]] = {}
         """The ready replicas of each watched place, and when they last grew."""
@@ -65,10 +69,11 @@ class OverloadWatch:
     def keep_up(self, failing: Mapping[ApplicationPlace, ServiceHealth]) -> None:
         context, began = self._context, self._context.now().mono
         watched = self._places_to_watch(failing)
-        is_due = began >= self._next_decision or watched != self._watched
+        is_due = began >= self._next_decision or watched != self._watched.keys()
         if began < self._rests_until or not is_due:
             return
-        self._watched, self.decisions, self.overloaded = watched, {}, {}
+        self._watched = {place: self._watched.get(place, began) for place in watched}
+        self.decisions, self.overloaded = {}, {}
         names = {name for name, _ in watched}
         self._ready = {place: seen for place, seen in self._ready.items() if place[0] in names}
         applications = [
@@ -198,8 +203,7 @@ class OverloadWatch:
             has_relapsed=bool(
                 suspension and suspension.relapses and suspension.cause is AddressReason.OUTLIER
             ),
-            is_lossy=cluster in context.checks.logs.lossy_clusters(context.now().mono)
-            or not fleet.probes.answers(cluster),
+            is_lossy=context.checks.is_lossy(*place) or not fleet.probes.answers(cluster),
             is_claimed=self._is_claimed(application, cluster),
             grew_mono=self._ready[place][1],
             taken_back_mono=self._mono_of(entries.get(RiseRule.TAKEN_BACK)),
@@ -237,10 +241,13 @@ class OverloadWatch:
         if failure is None or any(other.cause in CHECK_CAUSES - OVERLOAD_CAUSES for other in health.failures):
             return None
         now = self._context.now().mono
+        since = now if health.since_mono is None else health.since_mono
+        # A standby that has just got its clients still shows the failure of its time without pods.
+        may_be_over = now - since > OLD_ERRORS_S and now - self._watched.get(place, now) < RECENT_FAILURE_S
         errors = Errors(
             share=float(health.measured_share),
-            since_mono=now if health.since_mono is None else health.since_mono,
-            recent=failure.recent,
+            since_mono=since,
+            recent=failure.recent and not may_be_over,
             outlier=health.outlier,
             averaged=failure.cause is FailureCause.TRAFFIC,
         )

@@ -170,6 +170,11 @@ class Checks:
     def tally_since(self, application: ApplicationName, cluster: ClusterName, at_mono: float) -> RequestTally:
         return self._of(application).tally_since(cluster, at_mono)
 
+    def is_lossy(self, application: ApplicationName, cluster: ClusterName) -> bool:
+        """Whether the cluster's network loses requests. Such errors say nothing about its load."""
+        is_in_pair = self._of(application).is_in_lossy_pair(cluster)
+        return is_in_pair or cluster in self.logs.lossy_clusters(self._mono())
+
     def is_misled(self, application: ApplicationName, verdict: Verdict | None) -> bool:
         """Whether a down verdict comes from vantages in lossy regions, which miss three probes in a row by chance."""
         if (

@@ -347,6 +347,9 @@ class ApplicationChecks:
         tallies = (self._series[key].tally_since(at_mono) for key in failing or keys)
         return max(tallies, key=lambda tally: (tally.share, tally.among), default=RequestTally())
 
+    def is_in_lossy_pair(self, cluster: ClusterName) -> bool:
+        return self._lossy.explains(cluster) and not self._lossy.spares(cluster)
+
     def is_spared(self, cluster: ClusterName) -> bool:
         """Whether requests to this cluster are known to fail only in the networks of the vantages that send them."""
         return self._lossy.spares(cluster)
