@@ -49,6 +49,7 @@ class RestingOracle(Oracle, ABC):
         self.left_at: dict[ClusterName, float] = {}
         """When a run first moved applications away from each cluster."""
         self.deployed_at = float("-inf")
+        self.risen_at: dict[tuple[ClusterName, WorkloadRef], float] = {}
         self.moved: set[WorkloadRef] = set()
         """Workloads whose replicas were redistributed among clusters, by a rebalance or by a `sync` of stuck replicas."""
 
@@ -61,6 +62,9 @@ class RestingOracle(Oracle, ABC):
             return
         for name in run.plan.sources if run.plan.run_kind is not RunKind.PREPARATION else ():
             self.left_at.setdefault(name, event.at)
+        for step in run.plan.scales:
+            if (step.application, step.cluster) in run.plan.risen_places:
+                self.risen_at[step.cluster, step.workload] = event.at
         if run.plan.run_kind is RunKind.DEPLOY and not run.automatic:
             self.deployed_at = event.at
         if self.runs.decision(event) and run.plan.run_kind in (RunKind.REBALANCE, RunKind.SYNC):
@@ -115,6 +119,9 @@ class RestingOracle(Oracle, ABC):
                     number,
                     *(found[name] if not number or lowered_by_tool or on_the_way or ref == BOOKS else ()),
                 }
+            if number < self.began[ref][name] and self.risen_at.get((name, ref), at) > at:
+                # The count has failed its clients, which is remembered for days. I4 checks that requests did fail.
+                found[name] |= set(range(number, self.began[ref][name] + 1))
         takeover = takeover_of(self.world, ref)
         return {
             name: {number + more for number in numbers for more in range(takeover.get(name, 0) + 1)}
