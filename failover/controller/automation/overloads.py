@@ -75,7 +75,7 @@ class OverloadWatch:
         self._watched = {place: self._watched.get(place, began) for place in watched}
         self.decisions, self.overloaded = {}, {}
         names = {name for name, _ in watched}
-        self._ready = {place: seen for place, seen in self._ready.items() if place[0] in names}
+        self._ready = {place: seen for place, seen in self._ready.items() if place in watched}
         applications = [
             application
             for application in context.policy.applications
@@ -185,9 +185,6 @@ class OverloadWatch:
         if place in self._watched:
             share = _share_to_serve(outlook, cluster, is_suspended=is_suspended)
             replicas = self._replicas(fleet, capacity, application, outlook, cluster, share)
-        ready = sum(own.ready for own in replicas.values())
-        known_ready, grew_mono = self._ready.get(place, (ready, -inf))
-        self._ready[place] = ready, context.now().mono if ready > known_ready > 0 else grew_mono
         has_clients = (
             cluster in outlook.shares if outlook.clients.known else health is None or health.has_clients
         )
@@ -205,9 +202,16 @@ class OverloadWatch:
             ),
             is_lossy=context.checks.is_lossy(*place) or not fleet.probes.answers(cluster),
             is_claimed=self._is_claimed(application, cluster),
-            grew_mono=self._ready[place][1],
+            grew_mono=self._grew_mono(place, sum(own.ready for own in replicas.values())),
             taken_back_mono=self._mono_of(entries.get(RiseRule.TAKEN_BACK)),
         )
+
+    def _grew_mono(self, place: ApplicationPlace, ready: int) -> float:
+        if place not in self._watched:
+            return -inf
+        known_ready, grew_mono = self._ready.get(place, (ready, -inf))
+        self._ready[place] = ready, self._context.now().mono if ready > known_ready else grew_mono
+        return self._ready[place][1]
 
     def _replicas(
         self,

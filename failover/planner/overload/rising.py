@@ -138,6 +138,9 @@ def _may_have_collapsed(situation: OverloadSituation, place: OverloadPlace, erro
     """Pods that are not even ready have crashed, and so would new ones."""
     if not all(replicas.ready for replicas in place.replicas.values()):
         return False
+    if situation.now_mono - place.grew_mono < RECENT_FAILURE_S:
+        # The errors may be from before these pods, for example of a workload that was missing.
+        return False
     others = [other for other in situation.places if other.has_clients and other is not place]
     if not others or _rise_has_helped(situation):
         return True
