@@ -323,7 +323,12 @@ def _risen_replicas(fleet: FleetView, application: Application, target: Target) 
     failed = (snapshot.failed_counts.get((name, cluster, target.ref)) for cluster in target.goal)
     if not any(count and snapshot.now.wall - count.at < SURGE_MAY_LAST for count in failed):
         return {}
-    return {cluster: count for cluster, count in target.goal.items() if (name, cluster) in snapshot.risen}
+    # A standby loses its clients in the failback, so it has nothing to watch.
+    return {
+        cluster: count
+        for cluster, count in target.goal.items()
+        if (name, cluster) in snapshot.risen and target.replicas.at(cluster).resting
+    }
 
 
 def client_weights(fleet: FleetView, application: Application, target: Target) -> Mapping[ClusterName, float]:
