@@ -23,7 +23,7 @@ from failover.model.service import (
     ServiceReader,
 )
 from failover.model.suspensions import AddressReason
-from failover.model.values import replace
+from failover.model.values import replace, value_type
 from failover.model.verdict import VerdictKind
 from failover.planner.clients.needs import outlook_of
 from failover.planner.clients.outlook import Outlook
@@ -52,6 +52,15 @@ IN_FLIGHT_S = 3.0
 """A request that is answered this soon after pods became ready may not have reached them."""
 
 
+@value_type
+class ReadyTimes:
+    """The ready replicas of a watched place, when they last grew, and when a workload last had none."""
+
+    ready: int
+    grew_mono: float = -inf
+    empty_mono: float = -inf
+
+
 class OverloadWatch:
     """`decisions`: by application, as of the last `keep_up`. The rises are kept in `Context.rises`."""
 
@@ -63,8 +72,7 @@ class OverloadWatch:
         self._watched: dict[ApplicationPlace, float] = {}
         """The places that are watched, and since when."""
         self._next_decision = self._rests_until = -inf
-        self._ready: dict[ApplicationPlace, tuple[int, float]] = {}
-        """The ready replicas of each watched place, and when they last grew."""
+        self._ready: dict[ApplicationPlace, ReadyTimes] = {}
 
     def keep_up(self, failing: Mapping[ApplicationPlace, ServiceHealth]) -> None:
         context, began = self._context, self._context.now().mono
@@ -97,7 +105,12 @@ class OverloadWatch:
             if rise := self._latest_rise(place, entries):
                 rises[place] = rise
         context.rises = rises
-        places = {place for place, health in failing.items() if health.failure_for(ServiceReader.RISE)}
+        places = {
+            place
+            for place, health in failing.items()
+            if health.failure_for(ServiceReader.RISE)
+            or any(failure.cause is FailureCause.NO_REPLICA for failure in health.failures)
+        }
         places |= {suspension.place for suspension in history.suspensions.values() if suspension.active}
         places |= {
             place for place, rise in rises.items() if rise.outcome not in (Outcome.HELPED, Outcome.NEEDLESS)
@@ -185,6 +198,7 @@ class OverloadWatch:
         if place in self._watched:
             share = _share_to_serve(outlook, cluster, is_suspended=is_suspended)
             replicas = self._replicas(fleet, capacity, application, outlook, cluster, share)
+        times = self._note_ready(place, replicas.values())
         has_clients = (
             cluster in outlook.shares if outlook.clients.known else health is None or health.has_clients
         )
@@ -202,16 +216,23 @@ class OverloadWatch:
             ),
             is_lossy=context.checks.is_lossy(*place) or not fleet.probes.answers(cluster),
             is_claimed=self._is_claimed(application, cluster),
-            grew_mono=self._grew_mono(place, sum(own.ready for own in replicas.values())),
+            grew_mono=times.grew_mono,
+            empty_mono=times.empty_mono,
             taken_back_mono=self._mono_of(entries.get(RiseRule.TAKEN_BACK)),
         )
 
-    def _grew_mono(self, place: ApplicationPlace, ready: int) -> float:
+    def _note_ready(self, place: ApplicationPlace, replicas: Collection[Replicas]) -> ReadyTimes:
         if place not in self._watched:
-            return -inf
-        known_ready, grew_mono = self._ready.get(place, (ready, -inf))
-        self._ready[place] = ready, self._context.now().mono if ready > known_ready else grew_mono
-        return self._ready[place][1]
+            return ReadyTimes(ready=0)
+        ready, now = sum(own.ready for own in replicas), self._context.now().mono
+        known = self._ready.get(place, ReadyTimes(ready=ready))
+        has_pods = bool(replicas) and all(own.ready for own in replicas)
+        self._ready[place] = ReadyTimes(
+            ready=ready,
+            grew_mono=now if ready > known.ready else known.grew_mono,
+            empty_mono=known.empty_mono if has_pods else now,
+        )
+        return self._ready[place]
 
     def _replicas(
         self,

@@ -129,7 +129,8 @@ def _fails_anew(situation: OverloadSituation, place: OverloadPlace) -> bool:
         is_starting = any(own.ready < min(own.asked, own.for_clients) for own in place.replicas.values())
         # Collapsed replicas get all the retries of their clients, so the usual count does not revive them.
         return errors.is_total or not (is_starting or now - place.grew_mono < RECENT_FAILURE_S)
-    if place.is_lossy:
+    # The errors of a workload without pods stay in the measurements for a while after it has started.
+    if place.is_lossy or now - place.empty_mono < 2 * RECENT_FAILURE_S:
         return False
     return not errors.is_total or _may_have_collapsed(situation, place, errors)
 
@@ -137,9 +138,6 @@ def _fails_anew(situation: OverloadSituation, place: OverloadPlace) -> bool:
 def _may_have_collapsed(situation: OverloadSituation, place: OverloadPlace, errors: Errors) -> bool:
     """Pods that are not even ready have crashed, and so would new ones."""
     if not all(replicas.ready for replicas in place.replicas.values()):
-        return False
-    if situation.now_mono - place.grew_mono < RECENT_FAILURE_S:
-        # The errors may be from before these pods, for example of a workload that was missing.
         return False
     others = [other for other in situation.places if other.has_clients and other is not place]
     if not others or _rise_has_helped(situation):

@@ -104,7 +104,8 @@ class OverloadPlace:
     * `is_suspended`, `has_relapsed`: its address is out of DNS; and it had failed again soon after an earlier return.
     * `is_lossy`: the cluster's own probe fails too, so the requests are lost before they reach a replica.
     * `is_claimed`: a failover of another application lacks capacity here.
-    * `grew_mono`: when more replicas last became ready. `taken_back_mono`: when a rise was last taken back.
+    * `grew_mono`: when more replicas last became ready. `empty_mono`: when a workload last had none.
+    * `taken_back_mono`: when a rise was last taken back.
     """
 
     cluster: ClusterName
@@ -118,6 +119,7 @@ class OverloadPlace:
     is_lossy: bool = False
     is_claimed: bool = False
     grew_mono: float = -inf
+    empty_mono: float = -inf
     taken_back_mono: float = -inf
 
 
