@@ -72,6 +72,7 @@ class OverloadWatch:
         self._watched: dict[ApplicationPlace, float] = {}
         """The places that are watched, and since when."""
         self._next_decision = self._rests_until = -inf
+        self._lost_mono: dict[ClusterName, float] = {}
         self._ready: dict[ApplicationPlace, ReadyTimes] = {}
 
     def keep_up(self, failing: Mapping[ApplicationPlace, ServiceHealth]) -> None:
@@ -122,6 +123,7 @@ class OverloadWatch:
             for verdict in verdicts
             if verdict.kind is VerdictKind.DOWN and not verdict.subject.application
         }
+        self._lost_mono |= dict.fromkeys(lost, context.now().mono)
         return {place for place in places if place[1] not in lost}
 
     def _latest_rise(self, place: ApplicationPlace, entries: Mapping[RiseRule, RiseEntry]) -> Rise | None:
@@ -267,12 +269,13 @@ class OverloadWatch:
             return None
         now = self._context.now().mono
         since = now if health.since_mono is None else health.since_mono
-        # A standby that has just got its clients still shows the failure of its time without pods.
+        # A standby that has just got its clients still shows the failure of its time without pods, and so does a lost cluster.
         may_be_over = now - since > OLD_ERRORS_S and now - self._watched.get(place, now) < RECENT_FAILURE_S
+        was_lost = now - self._lost_mono.get(place[1], -inf) < 2 * RECENT_FAILURE_S
         errors = Errors(
             share=float(health.measured_share),
             since_mono=since,
-            recent=failure.recent and not may_be_over,
+            recent=failure.recent and not (may_be_over or was_lost),
             outlier=health.outlier,
             averaged=failure.cause is FailureCause.TRAFFIC,
         )

@@ -31,10 +31,11 @@ def usual_minimums(
     if workload.released is not None and workload.released.replicas is not None:
         demands = [min(demand, Fraction(workload.released.replicas)) for demand in demands]
     demand, proven = demands
-    minimums = {}
+    # A standby that was started by hand may get clients in a failback, so it must not lose its few replicas to the others.
+    minimums = {name: count for name, count in baseline.items() if name in clients.listed - usual.keys()}
     for name, share in shares.items():
         needed = replicas_needed(application, share * demand, Purpose.PLANNED, proven=share * proven)
-        minimums[name] = min(usual.get(name, 0), needed)
+        minimums[name] = min(usual.get(name) or minimums.get(name, 0), needed)
     return within_maximums(workload, minimums)
 
 
