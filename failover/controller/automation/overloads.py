@@ -72,7 +72,8 @@ class OverloadWatch:
         self._watched: dict[ApplicationPlace, float] = {}
         """The places that are watched, and since when."""
         self._next_decision = self._rests_until = -inf
-        self._lost_mono: dict[ClusterName, float] = {}
+        self._silent_mono: dict[ClusterName, float] = {}
+        """When each cluster's own probe last failed."""
         self._ready: dict[ApplicationPlace, ReadyTimes] = {}
 
     def keep_up(self, failing: Mapping[ApplicationPlace, ServiceHealth]) -> None:
@@ -117,14 +118,13 @@ class OverloadWatch:
             place for place, rise in rises.items() if rise.outcome not in (Outcome.HELPED, Outcome.NEEDLESS)
         }
         places |= {place for place in history.rises if self._watched_step(place)}
-        verdicts = context.judgement.verdicts
-        lost = {
-            verdict.subject.cluster
-            for verdict in verdicts
-            if verdict.kind is VerdictKind.DOWN and not verdict.subject.application
+        silent = {
+            verdict.subject.cluster: verdict.kind
+            for verdict in context.judgement.verdicts
+            if verdict.kind.no_longer_serves and not verdict.subject.application
         }
-        self._lost_mono |= dict.fromkeys(lost, context.now().mono)
-        return {place for place in places if place[1] not in lost}
+        self._silent_mono |= dict.fromkeys(silent, context.now().mono)
+        return {place for place in places if silent.get(place[1]) is not VerdictKind.DOWN}
 
     def _latest_rise(self, place: ApplicationPlace, entries: Mapping[RiseRule, RiseEntry]) -> Rise | None:
         if (entry := standing_rise(entries)) is None:
@@ -271,11 +271,11 @@ class OverloadWatch:
         since = now if health.since_mono is None else health.since_mono
         # A standby that has just got its clients still shows the failure of its time without pods, and so does a lost cluster.
         may_be_over = now - since > OLD_ERRORS_S and now - self._watched.get(place, now) < RECENT_FAILURE_S
-        was_lost = now - self._lost_mono.get(place[1], -inf) < 2 * RECENT_FAILURE_S
+        was_silent = now - self._silent_mono.get(place[1], -inf) < 2 * RECENT_FAILURE_S
         errors = Errors(
             share=float(health.measured_share),
             since_mono=since,
-            recent=failure.recent and not (may_be_over or was_lost),
+            recent=failure.recent and not (may_be_over or was_silent),
             outlier=health.outlier,
             averaged=failure.cause is FailureCause.TRAFFIC,
         )
