@@ -64,6 +64,7 @@ from .volume_users import keep_moving_volumes, keep_writing
 from .waiting import (
     QUIET_PHASE_S,
     wait_for_open_runs,
+    wait_for_steps_down,
     wait_until_healthy,
     wait_until_settled,
     wait_until_thawed,
@@ -238,6 +239,7 @@ async def _settle(
     if shape.drilled:
         await play_one_drill(world)
         typed += await follow_status(world, lambda: not any(one.unsettled() for one in oracles))
+    await wait_for_steps_down(world)
     await wait_for_receivers(world)
     await wait_for_open_runs(world)  # a time window may have opened one meanwhile
     for oracle in oracles:

@@ -1,7 +1,9 @@
 """Waits until a simulated fleet is healthy before faults are injected, and until the fleet has settled afterwards."""
 
 from failover.model.journal import RunState
+from failover.model.overloads import RiseRule
 from failover.model.verdict import VerdictKind
+from failover.planner.moves.scale_up import WATCH_S
 
 from .fleet import MAIN_WORKLOADS
 from .simulated_operators import answer_waiting_runs, end_of_run
@@ -63,6 +65,17 @@ async def wait_for_open_runs(world: SimulatedWorld) -> None:
     controller = world.acting.controller if world.acting is not None else None
     for run in controller.context.open_runs() if controller is not None else ():
         await end_of_run(world, run.id)
+
+
+async def wait_for_steps_down(world: SimulatedWorld) -> None:
+    """Wait while the replicas of a rise are being removed in steps."""
+    while world.acting is not None and (controller := world.acting.controller) is not None:
+        context = controller.context
+        steps = (context.history.rises[place].get(RiseRule.STEP_DOWN) for place in context.history.risen)
+        ages = [(context.now().wall - step.at).total_seconds() for step in steps if step]
+        if not any(0 <= age < WATCH_S for age in ages):
+            return
+        await world.clock.sleep(WATCH_S / 4)
 
 
 async def wait_until_thawed(world: SimulatedWorld) -> None:
