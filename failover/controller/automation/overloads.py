@@ -9,7 +9,7 @@ from failover.controller.decisions.addresses import fleet_as_sent
 from failover.controller.state.context import Context
 from failover.execution.runs.rises import RiseEntry, standing_rise
 from failover.health.checks.samples import HEALTHY_SHARE
-from failover.health.checks.significance import FAILURES_MIN, significantly_exceeds
+from failover.health.checks.significance import FAILURES_MIN, VANTAGES_MIN, significantly_exceeds
 from failover.model.checks import RECENT_FAILURE_S
 from failover.model.ids import ApplicationName, ClusterName
 from failover.model.overloads import RiseRule
@@ -29,6 +29,7 @@ from failover.planner.clients.needs import outlook_of
 from failover.planner.clients.outlook import Outlook
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.scale_up import WATCH_S, replicas_for_rate, workloads_that_may_rise
+from failover.planner.moves.stuck import stuck_in
 from failover.planner.overload.judging import judge_rise, settling_s
 from failover.planner.overload.rising import RiseDecision, decide_rises
 from failover.planner.overload.situation import (
@@ -68,12 +69,10 @@ class OverloadWatch:
         self._context = context
         self.decisions: dict[ApplicationName, RiseDecision] = {}
         self.overloaded: dict[ApplicationName, Collection[ClusterName]] = {}
-        """The clusters that fail under other clusters' clients."""
+        """The clusters that fail under other clusters' clients, and for which a rise is the answer."""
         self._watched: dict[ApplicationPlace, float] = {}
         """The places that are watched, and since when."""
         self._next_decision = self._rests_until = -inf
-        self._silent_mono: dict[ClusterName, float] = {}
-        """When each cluster's own probe last failed."""
         self._ready: dict[ApplicationPlace, ReadyTimes] = {}
 
     def keep_up(self, failing: Mapping[ApplicationPlace, ServiceHealth]) -> None:
@@ -118,13 +117,12 @@ class OverloadWatch:
             place for place, rise in rises.items() if rise.outcome not in (Outcome.HELPED, Outcome.NEEDLESS)
         }
         places |= {place for place in history.rises if self._watched_step(place)}
-        silent = {
-            verdict.subject.cluster: verdict.kind
+        lost = {
+            verdict.subject.cluster
             for verdict in context.judgement.verdicts
-            if verdict.kind.no_longer_serves and not verdict.subject.application
+            if verdict.kind is VerdictKind.DOWN and not verdict.subject.application
         }
-        self._silent_mono |= dict.fromkeys(silent, context.now().mono)
-        return {place for place in places if silent.get(place[1]) is not VerdictKind.DOWN}
+        return {place for place in places if place[1] not in lost}
 
     def _latest_rise(self, place: ApplicationPlace, entries: Mapping[RiseRule, RiseEntry]) -> Rise | None:
         if (entry := standing_rise(entries)) is None:
@@ -169,7 +167,8 @@ class OverloadWatch:
                     self._remember(application.name, place.cluster, rise, outlook)
             places.append(replace(place, rise=rise))
         self.decisions[application.name] = decide_rises(replace(situation, places=tuple(places)))
-        self.overloaded[application.name] = outlook.overloaded()
+        may_rise = {place.cluster for place in places if place.replicas and not place.rose_in_vain}
+        self.overloaded[application.name] = may_rise.intersection(outlook.overloaded())
 
     def _remember(
         self, application: ApplicationName, cluster: ClusterName, rise: Rise, outlook: Outlook
@@ -258,6 +257,7 @@ class OverloadWatch:
                 for_rate=replicas_for_rate(fleet, application, workload, cluster),
                 most=most,
                 has_room=capacity.places(cluster, workload, state) > 0,
+                is_stuck=cluster in stuck_in(fleet, application, workload),
                 before_step=before_step.get(workload.ref, 0),
             )
         return replicas
@@ -269,9 +269,11 @@ class OverloadWatch:
             return None
         now = self._context.now().mono
         since = now if health.since_mono is None else health.since_mono
-        # A standby that has just got its clients still shows the failure of its time without pods, and so does a lost cluster.
+        # A standby that has just got its clients still shows the failure of its time without pods.
         may_be_over = now - since > OLD_ERRORS_S and now - self._watched.get(place, now) < RECENT_FAILURE_S
-        was_silent = now - self._silent_mono.get(place[1], -inf) < 2 * RECENT_FAILURE_S
+        # Requests that the cluster's own probe loses too never reach a replica.
+        own_failures = self._context.checks.logs.latest_failures((place[1], ""), now - 2 * RECENT_FAILURE_S)
+        was_silent = len(own_failures) >= VANTAGES_MIN
         errors = Errors(
             share=float(health.measured_share),
             since_mono=since,

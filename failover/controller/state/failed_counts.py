@@ -31,7 +31,8 @@ class FailedCountMemory:
         earlier = self.current(now).get(place)
         # Fewer replicas than have failed before, as after the loss of a node, say nothing new.
         if earlier is None or replicas >= earlier.too_few_for(share):
-            times = earlier.times + 1 if earlier else 1
+            # If the doubled count fails too, that is another event, and no proof that the first will come again.
+            times = earlier.times + 1 if earlier and replicas < 2 * earlier.too_few_for(share) else 1
             self._counts[place] = FailedCount(replicas=replicas, share=share, at=now, times=times)
 
     def dump(self, now: datetime) -> str:

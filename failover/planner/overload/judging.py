@@ -34,7 +34,7 @@ def _has_started(situation: OverloadSituation, place: OverloadPlace, rise: Rise)
     if situation.now_mono - rise.opened_mono >= max(START_MAX_S, 2 * (situation.start_s or 0)):
         return True
     return all(
-        replicas.ready >= rise.ready_before[ref] + rise.after[ref] - rise.before[ref]
+        replicas.is_stuck or replicas.ready >= rise.ready_before[ref] + rise.after[ref] - rise.before[ref]
         for ref, replicas in place.replicas.items()
         if ref in rise.after
     )

@@ -121,9 +121,7 @@ def _fails_anew(situation: OverloadSituation, place: OverloadPlace) -> bool:
     errors, rise, now = place.errors, place.rise, situation.now_mono
     if errors is None or not errors.recent or not place.has_clients:
         return False
-    if place.taken_back_mono >= errors.since_mono:
-        return False
-    if rise is not None and (rise.is_pending or rise.outcome is Outcome.STILL_FAILS):
+    if place.rose_in_vain or (rise is not None and rise.is_pending):
         return False
     if place.has_extra_clients:
         is_starting = any(own.ready < min(own.asked, own.for_clients) for own in place.replicas.values())

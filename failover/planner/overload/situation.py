@@ -63,6 +63,7 @@ class Replicas:
     * `for_clients`: the count that serves the cluster's clients at their usual load.
     * `for_rate`: the count that carries the requests which Prometheus reports, with a margin; 0 without that figure.
     * `most`: the placement's `max`, or the autoscaler's. `has_room`: whether one more replica fits.
+    * `is_stuck`: some of the replicas cannot start, for example because of a quota.
     * `before_step`: the count that a recent step down has lowered; 0 without one.
     """
 
@@ -73,6 +74,7 @@ class Replicas:
     for_rate: int = 0
     most: int | None = None
     has_room: bool = True
+    is_stuck: bool = False
     before_step: int = 0
 
 
@@ -121,6 +123,13 @@ class OverloadPlace:
     grew_mono: float = -inf
     empty_mono: float = -inf
     taken_back_mono: float = -inf
+
+    @property
+    def rose_in_vain(self) -> bool:
+        """Whether more replicas have been tried for the present errors, and did not help."""
+        if self.rise is not None and self.rise.outcome is Outcome.STILL_FAILS:
+            return True
+        return self.errors is not None and self.taken_back_mono >= self.errors.since_mono
 
 
 @value_type
