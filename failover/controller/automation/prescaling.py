@@ -99,9 +99,14 @@ class PreScalingJob(AutomationJob[Work]):
         if not any(application.mode is Mode.AUTO for application in context.policy.applications):
             return ()
         busy = {name for name, run in context.busy() if not self._goes_beside(name, run)}
-        under_way = {(name, run.plan.sources) for run in _adding_runs(context) for name in run.applications}
+        # A rise that hangs on a silent API server must not hold up the replacement of that cluster.
+        under_way = {
+            (name, run.plan.sources, bool(run.plan.risen_places))
+            for run in _adding_runs(context)
+            for name in run.applications
+        }
         due = [call for call in due if call.application not in busy]
-        due = [call for call in due if (call.application, call.sources) not in under_way]
+        due = [call for call in due if (call.application, call.sources, bool(call.counts)) not in under_way]
         return tuple(call for call in due if (call.sources, call.cause) == (due[0].sources, due[0].cause))
 
     def _note_trials(self, calls: Sequence[ReplicaCall], now: float) -> None:

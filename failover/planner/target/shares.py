@@ -74,9 +74,10 @@ def scale_to_client_share(
     reached: Collection[ClusterName],
     capacity: FleetCapacity,
 ) -> None:
-    """While other clusters are lost, drained or suspended, gives a returning or overloaded cluster its share of the replacements."""
+    """While other clusters are lost, drained or suspended, gives a joining or overloaded cluster its share of the replacements."""
     suspended = fleet.suspended(application)
     reached = [name for name in reached if name not in suspended]
+    joining = failback_clusters(fleet) | (set(reached) - published_in(fleet, application))
     for target in (
         one for one in targets.values() if (one.has_absent_baseline or suspended) and not one.single
     ):
@@ -84,8 +85,12 @@ def scale_to_client_share(
             continue
         found = service_of(fleet, application, target, [name for name in reached if target.goal.get(name)])
         starved = found.starved()
-        able = candidates(fleet, application, target.workload, capacity.refusals, {}) if starved else {}
-        shares = {name: int(found.needed[name]) for name in failback_clusters(fleet) & found.needed.keys()}
+        able = (
+            candidates(fleet, application, target.workload, capacity.refusals, {})
+            if starved or joining
+            else {}
+        )
+        shares = {name: int(found.needed[name]) for name in joining & found.needed.keys()}
         for name, least in starved.items():
             at_usual_load = ceil(least / found.supply.load.utilisation)
             shares[name] = max(least, min(int(found.needed[name]), at_usual_load))
