@@ -1,6 +1,6 @@
 """A **rise** gives a cluster more replicas because requests fail there. These values say what came of one."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
 from enum import StrEnum
 
@@ -20,6 +20,12 @@ class RiseRule(StrEnum):
     RISE = "overload"
     TAKEN_BACK = "overload-taken-back"
     STEP_DOWN = "overload-step-down"
+
+
+def rise_text(rules: Iterable[str]) -> str:
+    """The word for a pre-scaling run whose placement rows have these rules; "" if it is not about a rise."""
+    words = {RiseRule.RISE: "rise", RiseRule.TAKEN_BACK: "reversed rise", RiseRule.STEP_DOWN: "step down"}
+    return next((words[RiseRule(rule)] for rule in rules if rule in RiseRule), "")
 
 
 @value_type

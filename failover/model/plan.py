@@ -16,7 +16,7 @@ from failover.model.codec import canonical_json, digest, later
 from failover.model.database_steps import DatabaseMove
 from failover.model.ids import ApplicationName, ClusterName, Domain, RunId, StepId, ZoneName
 from failover.model.objects import ObjectAction, ObjectRef, ObjectSyncStatus, Readiness
-from failover.model.overloads import RiseRule
+from failover.model.overloads import RiseRule, rise_text
 from failover.model.policy import Mode, WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.records import RecordChange, RecordSet
@@ -348,7 +348,13 @@ class Plan:
     @property
     def title(self) -> str:
         """`evacuation of region/north`, `deploy of web`."""
+        if self.rise_text:
+            return f"{self.rise_text} in {self.subject}"
         return f"{run_kind_text(self.run_kind)} of {self.subject}"
+
+    @property
+    def rise_text(self) -> str:
+        return rise_text(row.rule for part in self.applications for row in part.placements)
 
     @property
     def intermittent(self) -> bool:

@@ -215,7 +215,7 @@ def _traffic_share_reason(change: Shift) -> str:
     if change.more < 0:
         return (
             f"gives only {-change.more} of its replicas to other clusters: the rest are "
-            "needed for this cluster's share of the traffic"
+            "kept for this cluster's share of the traffic"
         )
     return "each cluster keeps the replicas needed for its share of the traffic"
 
@@ -230,7 +230,7 @@ def _least_for_clients(
     """
     application, clients = case.application, clients_in(fleet, case.application)
     running = {name: one.state.wanted for name, one in rows.items()}
-    need = replace(need_of(fleet, application, case.workload), load=usual_load(application))
+    need = replace(need_of(fleet, application, case.workload).without_doubt, load=usual_load(application))
     now = service(clients, need, running, floor=application.floor)
     if not now.needed:
         return {}, {}
@@ -468,7 +468,7 @@ def _plan_application(
         application=application.name,
         mode=application.mode,
         left_out=traffic.refusal,
-        notes=traffic.notes,
+        notes=(*traffic.notes, *_kept_for_clients_notes(application, changes)),
         placements=tuple(_placement_row(change) for change in changes),
         records=() if traffic.refusal else tuple(change for _, change in traffic.changes),
         record_zones=() if traffic.refusal else tuple(zone for zone, _ in traffic.changes),
@@ -480,6 +480,17 @@ def _plan_application(
     if traffic.refusal is not None or not changed:
         return ApplicationSteps(plan=part)
     return ApplicationSteps(plan=part, steps=_steps(fleet, application, changes, traffic))
+
+
+def _kept_for_clients_notes(application: Application, changes: Sequence[Shift]) -> Iterator[str]:
+    """Says why the weights are not reached, and what would move more."""
+    if not any(change.rule == "capacity-floor" and change.more <= 0 for change in changes):
+        return
+    if application.load.utilisation:
+        limit = "a cluster gives a quarter of its replicas at most, as far as the stated `load` allows, and more after half an hour without errors"
+    else:
+        limit = "each cluster keeps the replicas that its clients have had; to move more, state the Application's `load`, or change the DNS weights"
+    yield f"the placement is not reached: {limit}"
 
 
 def _refuse_temporary_outage(

@@ -101,6 +101,8 @@ def test_a_fault_of_all_clusters_gets_one_trial_which_is_taken_back() -> None:
         async with a_fleet({"kind": "dependency", "share": 0.4}) as fleet:
             await fleet.play_until(480)
             assert [sum(counts) for counts in fleet.counts] == [24, 32, 24]
+            titles = [run.plan.title for run in fleet.world.leader().context.runs.values()]
+            assert [title.partition(" in ")[0] for title in titles[:2]] == ["rise", "reversed rise"]
 
     run_virtual(story())
 

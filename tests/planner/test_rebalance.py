@@ -1,5 +1,6 @@
 """Moving what runs: only on request, within the budget, added before anything is taken away."""
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
@@ -89,6 +90,19 @@ def test_no_replica_gets_more_clients_than_it_was_seen_to_carry() -> None:
     assert totals(rebalance(world)) == {"east": (6, 6), "north": (6, 6), "west": (6, 6)}
     by_weight = rebalance(world, overrides=frozenset({"capacity-floor"}))
     assert totals(by_weight) == {"east": (6, 14), "north": (6, 2), "west": (6, 2)}
+
+
+def test_several_workloads_are_not_trusted_to_serve_each_others_clusters() -> None:
+    rules = (PlacementRule(cluster=EAST, weight=7), *placed("north", "west"))
+    shop = application(
+        workloads=(workload(clusters=rules), replace(workload(clusters=rules), ref=ref("cart")))
+    )
+    world = World(applications=[shop])
+    for cluster in ("east", "north", "west"):
+        world.hold(cluster, state(ref(), 6), state(ref("cart"), 6))
+    made = rebalance(world)
+    assert not made.steps
+    assert "state the Application's `load`" in made.applications[0].notes[0]
 
 
 def test_a_stated_load_allows_one_step_of_a_quarter() -> None:

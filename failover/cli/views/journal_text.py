@@ -159,9 +159,13 @@ def _object_done(step: Row, done: str) -> str:
 
 def plan_title(plan: Row) -> str:
     """Return a plan's title, such as `evacuation of region/north` or `deploy of web`."""
+    from failover.model.overloads import rise_text
     from failover.model.plan import subject_of
 
     domain = f"{plan['domain']['kind']}/{plan['domain']['name']}"
+    rows = (row for part in plan["applications"] for row in part.get("placements", ()))
+    if rise := rise_text(row.get("rule", "") for row in rows):
+        return f"{rise} in {domain}"
     names = [part["application"] for part in plan["applications"]]
     return f"{run_kind_text(plan['run_kind'])} of {subject_of(plan['run_kind'], domain, names)}"
 

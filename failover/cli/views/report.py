@@ -20,7 +20,8 @@ def write_report(
     made: dict[str, Any], objectives: Sequence[ObjectiveResult] = (), *, wide: bool = False
 ) -> None:
     """Write the report for a person."""
-    title = f"run {made['run']}: {run_kind_text(made['run_kind'])} of {made['domain']}, {state_of_run(made)}"
+    kind = f"{made['rise']} in" if made.get("rise") else f"{run_kind_text(made['run_kind'])} of"
+    title = f"run {made['run']}: {kind} {made['domain']}, {state_of_run(made)}"
     render.paragraph(Coloured(title, Colour.BOLD))
     reason = f": {made['reason']}" if made["reason"] else ""
     about = [
@@ -49,9 +50,12 @@ def write_report(
     render.line()
     replicas, records = made["replicas"], made["records"]
     gone = "to move" if made["run_kind"] in ("drain", "failback") else "lost"
-    render.paragraph(
-        f"replicas: {replicas['lost']} {gone}, {replicas['replaced']} requested elsewhere, {replicas['ready']} ready"
-    )
+    if made.get("rise"):
+        render.paragraph(f"replicas: {'; '.join(made['rise_counts']) or 'unchanged'}")
+    else:
+        render.paragraph(
+            f"replicas: {replicas['lost']} {gone}, {replicas['replaced']} requested elsewhere, {replicas['ready']} ready"
+        )
     render.paragraph(f"DNS record sets: {records['changed']} changed, {records['verified']} read back")
     for volumes in made.get("volumes", ()):
         render.paragraph(f"volumes: {volumes['sentence']}")

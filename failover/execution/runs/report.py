@@ -145,6 +145,9 @@ class RunReport:
     steps: tuple[StepRow, ...] = ()
     """The applications' own steps."""
     volumes: tuple[RestoredVolumes, ...] = ()
+    rise: str = ""
+    """The word for a run that adds or removes the replicas of a rise. `rise_counts` then says what it has changed."""
+    rise_counts: tuple[str, ...] = ()
     timeline: tuple[tuple[datetime, str], ...] = field(default=())
     story: tuple[tuple[datetime, str], ...] = ()
     """The short form of `timeline`, without the errors that are in `missing`."""
@@ -159,6 +162,12 @@ def report(run: Run, entries: Sequence[JournalEntry], others: Sequence[JournalEn
     return RunReport(
         run=run.id,
         run_kind=run.plan.run_kind.value,
+        rise=run.plan.rise_text,
+        rise_counts=tuple(
+            f"{step.workload} in {step.cluster} from {step.before} to {step.after}"
+            for step in run.plan.scales
+            if run.plan.rise_text and run.steps[step.id].may_have_applied
+        ),
         domain=run.plan.subject,
         state=run.state.value,
         outcome=outcome.state.value,

@@ -44,6 +44,8 @@ RUN_NAMES = {
 def run_name(plan: Plan) -> str:
     """A run's name for use in a sentence: `the evacuation of north`."""
     subject = plan.subject if plan.run_kind.about_applications else plan.domain.name
+    if plan.rise_text:
+        return f"the {plan.rise_text} of the replicas in {subject}"
     if plan.run_kind is RunKind.PREPARATION and not plan.sources:
         return f"the {'start' if plan.prepares else 'stop'} of the standby in {subject}"
     return RUN_NAMES.get(plan.run_kind, f"the {run_kind_text(plan.run_kind)} of {{}}").format(subject)

@@ -2,7 +2,7 @@ story: Half of one cluster's requests fail, so it leaves DNS, and its clients re
 victim: north
 lab:
   applications:
-    - [shop, 1, 6, auto, {policy: {traffic: adaptive}}]
+    - [shop, 1, 6]
 steps:
   - wait-healthy
   - wait-clients: {served-by: [north-1, south-1, west-1], within: 60}

@@ -2,8 +2,8 @@ story: A region fails. Its address leaves DNS within seconds, and its replicas s
 victim: north
 lab:
   applications:
-    - [shop, 3, 6, auto, {policy: {traffic: adaptive}}]
-    - [ledger, 1, 6, auto, {policy: {traffic: adaptive}}]
+    - [shop, 3, 6]
+    - [ledger, 1, 6]
 steps:
   - wait-healthy
   - fault: {kind: region, target: north}

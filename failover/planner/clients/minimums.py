@@ -23,7 +23,10 @@ def usual_minimums(
     usual = fleet.snapshot.usual.get((application.name, workload.ref), {})
     if not any(0 < baseline.get(name, 0) < count for name, count in usual.items()):
         return {}
-    clients, need = clients_in(fleet, application), need_of(fleet, application, workload, resting=baseline)
+    clients, need = (
+        clients_in(fleet, application),
+        need_of(fleet, application, workload, resting=baseline).without_doubt,
+    )
     if need.autoscaled or need.each or not (need.follows_names and clients.known):
         return {}
     shares = clients.baseline_shares(baseline)

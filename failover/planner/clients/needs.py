@@ -70,6 +70,7 @@ def need_of(
         demand=demand,
         resting=resting,
         follows_names=follows_names(application, workload, states.values()) and not unread,
+        may_follow_names=follows_names(application, workload, states.values(), in_doubt=True) and not unread,
         each=workload.mode is ReplicaMode.EACH,
         autoscaled=any(state.autoscaler is not None for state in states.values()),
         load=fleet.once(_loads, application).get(workload.ref, ASSUMED_LOAD),

@@ -45,6 +45,13 @@ class Need:
     """The replicas that carried each cluster's clients when the fleet was last in order."""
     placed: Mapping[ClusterName, int] = field(default_factory=dict)
     """The replicas that have a node, ready or not."""
+    may_follow_names: bool = False
+    """Only the benefit of the doubt keeps `follows_names` from holding."""
+
+    @property
+    def without_doubt(self) -> Need:
+        """For a planned change, which must not count on a mesh that nobody has stated."""
+        return replace(self, follows_names=True) if self.may_follow_names else self
 
 
 @value_type
@@ -220,11 +227,14 @@ def placed_replicas(states: Mapping[ClusterName, WorkloadState]) -> dict[Cluster
     }
 
 
-def follows_names(application: Application, workload: Workload, states: Collection[WorkloadState]) -> bool:
+def follows_names(
+    application: Application, workload: Workload, states: Collection[WorkloadState], *, in_doubt: bool = False
+) -> bool:
     """Whether a workload serves only the clients that come to its own cluster.
 
     A single writer serves all. So may a workload that no Service selects, or one of several that a mesh connects. A
     policy that states its `load` asks for the load of each cluster, so it is not given the benefit of that doubt.
+    `in_doubt`: the answer where it is open.
     """
     many = [one for one in application.workloads if not one.has_single_writer(by_volume=False)]
     if all(one.ref != workload.ref for one in many):
@@ -232,10 +242,10 @@ def follows_names(application: Application, workload: Workload, states: Collecti
     if not workload.writers_said and any(state.single_writer for state in states):
         return False
     known = [state.selected for state in states if state.selected is not None]
-    selected = any(known) or not known
+    selected = any(known) or not known or (in_doubt and len(application.workloads) == 1)
     if workload.released is not None:  # the Service of the only workload need not be among the manifests
         selected = workload.released.selected or len(application.workloads) == 1
     listed = {one for name in application.dns for one in name.clusters}
     beside = listed <= {rule.cluster for rule in workload.placement}
-    stays_local = application.together or application.load != StatedLoad()
+    stays_local = in_doubt or application.together or application.load != StatedLoad()
     return selected and (len(many) == 1 or (stays_local and beside))

@@ -38,7 +38,7 @@ REDIRECTED = "clients"
 REASONS = {
     REDIRECTED: "the DNS provider's health checks send this cluster more clients",
     RiseRule.RISE: "requests fail in this cluster, which may have too few replicas",
-    RiseRule.TAKEN_BACK: "the added replicas have not ended the failures, or a failover needs their capacity",
+    RiseRule.TAKEN_BACK: "takes back the replicas that were added while requests failed",
     RiseRule.STEP_DOWN: "removes some of the replicas that were added while requests failed; the rest follow if none fails",
 }
 """By the `rule` of a placement row."""
