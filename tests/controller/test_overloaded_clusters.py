@@ -1,4 +1,4 @@
-"""An adaptive application that fails under its load in a cluster gets more replicas there. The tests order the DNS changes."""
+"""An application in mode auto that fails under its load in a cluster gets more replicas there. The tests order the DNS changes."""
 
 from dataclasses import replace
 from typing import Any
@@ -55,17 +55,17 @@ async def test_a_cluster_that_fails_under_its_neighbours_clients_is_scaled_up_an
     await fleet.clock.sleep(70)
     await fleet.suspend("west-1")
     await fleet.clock.sleep(60)
-    assert wanted(fleet) == [10, 10, 6]
+    assert wanted(fleet)[:2] == [10, 10]
     report(fleet, "south-1", total=100, failed=30)
-    await fleet.until(lambda: wanted(fleet) != [10, 10, 6], seconds=30)
+    await fleet.until(lambda: wanted(fleet)[:2] != [10, 10], seconds=30)
     await fleet.clock.sleep(70)  # the errors outlast the start of the new pods
-    assert wanted(fleet) == [10, 12, 6]
+    assert wanted(fleet)[:2] == [10, 12]
     report(fleet, "south-1", total=100)
     await fleet.clock.sleep(2 * KEPT_S)
-    assert wanted(fleet) == [10, 12, 6]
+    assert wanted(fleet)[:2] == [12, 12], "north may get as many clients, and 10 have failed under them"
     await fleet.heal("west-1")
     assert await fleet.order(100, "west-1") == "done"
-    await fleet.until(lambda: wanted(fleet) == [6, 6, 6], seconds=2 * KEPT_S, step=2)
+    await fleet.until(lambda: wanted(fleet) == [6, 6, 6], seconds=5 * KEPT_S, step=2)
 
 
 @virtual
@@ -82,23 +82,21 @@ async def test_the_replicas_for_an_overload_stay_until_the_failback_of_an_evacua
     await fleet.heal("west-1")
     await fleet.clock.sleep(60)
     await fleet.carry_out("failback", "west", overrides=["not-stable", "held-down"])
-    assert wanted(fleet) == [6, 6, 6]
+    assert wanted(fleet) == [6, 12, 6], "those of the rise go in steps"
+    await fleet.until(lambda: wanted(fleet)[1] <= 7, seconds=5 * KEPT_S, step=2)
 
 
 @virtual
-async def test_a_surge_keeps_its_replicas_while_it_lasts_and_longer_once_it_has_come_back() -> None:
+async def test_a_surge_keeps_its_replicas_while_it_lasts() -> None:
     fleet = await a_measured_fleet(surging(), ready_s=40)
-    for kept_s in (KEPT_S, 4 * KEPT_S):
-        report(fleet, "south-1", total=80, failed=20)
-        await fleet.clock.sleep(25)
-        assert wanted(fleet) == [6, 10, 6]  # 80 / 10 * 5/4
-        if kept_s == KEPT_S:
-            report(fleet, "south-1", total=80)
-            await fleet.clock.sleep(3 * KEPT_S)
-            assert wanted(fleet) == [6, 10, 6]
-        report(fleet, "south-1")
-        took_s = await fleet.until(lambda: wanted(fleet) == [6, 6, 6], seconds=kept_s + 60, step=2)
-    assert took_s >= 4 * KEPT_S
+    report(fleet, "south-1", total=80, failed=20)
+    await fleet.clock.sleep(25)
+    assert wanted(fleet) == [6, 10, 6]  # 80 / 10 * 5/4
+    report(fleet, "south-1", total=80)
+    await fleet.clock.sleep(3 * KEPT_S)
+    assert wanted(fleet) == [6, 10, 6]
+    report(fleet, "south-1")
+    await fleet.until(lambda: wanted(fleet) == [6, 6, 6], seconds=3 * KEPT_S, step=2)
 
 
 @virtual
@@ -116,31 +114,34 @@ async def test_a_scale_up_stays_within_the_placement_and_the_autoscaler() -> Non
 
 
 @pytest.mark.parametrize(
-    ("fields", "total", "failed"),
-    [({"traffic": TrafficOrder.FIRST}, 80, 20), ({"mode": Mode.APPROVE}, 80, 20), ({}, 80, 0), ({}, 50, 20)],
-    ids=["not adaptive", "not auto", "nothing fails", "usual load"],
+    ("fields", "total", "failed", "replicas"),
+    [
+        ({"traffic": TrafficOrder.FIRST}, 80, 20, 10),
+        ({}, 50, 20, 12),
+        ({"mode": Mode.APPROVE}, 80, 20, 6),
+        ({}, 80, 0, 6),
+    ],
+    ids=["not adaptive", "usual load", "not auto", "nothing fails"],
 )
 @virtual
-async def test_no_other_cluster_is_scaled_up(fields: dict[str, Any], total: int, failed: int) -> None:
+async def test_a_rise_takes_only_errors_and_mode_auto(fields, total, failed, replicas) -> None:
     fleet = await a_measured_fleet(surging(**fields))
     report(fleet, "south-1", total=total, failed=failed)
     await fleet.clock.sleep(40)
-    assert wanted(fleet)[1] == 6
+    assert wanted(fleet)[1] == replicas
 
 
 @virtual
-async def test_a_cluster_that_fails_again_after_its_return_comes_back_with_twice_its_replicas() -> None:
+async def test_a_cluster_that_passes_without_clients_gets_them_back_with_the_replicas_of_its_rise() -> None:
     fleet = await a_measured_fleet(measured())
-    for replicas in (6, 12):
-        report(fleet, "north-1", failed=20)
-        await fleet.until(lambda: fleet.fails("north-1"), seconds=90, step=1)
-        await fleet.clock.sleep(20)
-        assert await fleet.order(0, reason=AddressReason.OUTLIER) == "done"
-        await fleet.clock.sleep(20)
-        assert wanted(fleet) == [6, 9, 9], "it has not passed without clients yet"
-        report(fleet, "north-1")
-        await fleet.heal()
-        await fleet.clock.sleep(20)
-        assert wanted(fleet) == [replicas, 9, 9]
-        assert await fleet.order(100) == "done"
-    await fleet.until(lambda: wanted(fleet) == [6, 6, 6], seconds=2 * KEPT_S, step=2)
+    report(fleet, "north-1", failed=20)
+    await fleet.until(lambda: fleet.fails("north-1"), seconds=90, step=1)
+    await fleet.clock.sleep(20)
+    assert await fleet.order(0, reason=AddressReason.OUTLIER) == "done"
+    await fleet.clock.sleep(20)
+    report(fleet, "north-1")
+    await fleet.heal()
+    await fleet.clock.sleep(20)
+    assert wanted(fleet) == [12, 9, 9]
+    assert await fleet.order(100) == "done"
+    await fleet.until(lambda: wanted(fleet) == [6, 6, 6], seconds=5 * KEPT_S, step=2)

@@ -58,6 +58,9 @@ def advanced(
 ) -> FailureClock | None:
     """The clock after this assessment; None while clients are served."""
     hurt = {name: health.places[name] for name in health.failing if not onsets[name].moved}
+    if clock is not None and hurt and all(onsets[name].since - clock.possible_at > GAP_S for name in hurt):
+        # The pause may have ended between two assessments.
+        clock = None
     if clock is None:
         if not hurt:
             return None

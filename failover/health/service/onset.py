@@ -31,7 +31,9 @@ def continued(
     before: Onset | None, failures: Sequence[FailureEvidence], now: float, *, has_clients: bool
 ) -> Onset:
     """The onset of a place that has these failures now. It begins anew when the cluster gets clients."""
-    if before is None or (has_clients and not before.had_clients):
+    # Replicas that were seen to be back have ended a shortage, even if no assessment has noticed the pause.
+    has_paused = before is not None and before.shortage and now - before.possible_at > GAP_S
+    if before is None or has_paused or (has_clients and not before.had_clients):
         since = min((one.since_mono for one in failures if one.since_mono is not None), default=now)
     else:
         since = before.since

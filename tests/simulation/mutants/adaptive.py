@@ -34,7 +34,7 @@ def suspends_unasked() -> list[Patch]:
     """Such an application gets no quick evidence, so this mutant needs none."""
     return [
         *_misreads(lambda one: replace(one, traffic=TrafficOrder.ADAPTIVE)),
-        (Services, "_adaptive", lambda self: frozenset(one.name for one in self._from.policy.applications)),
+        (Services, "adaptive", lambda self: frozenset(one.name for one in self._from.policy.applications)),
         *suspends_what_serves(),
     ]
 
