@@ -12,7 +12,7 @@ from failover.lab.processes import LabProcesses
 from failover.lab.scenario import Scenario
 from failover.lab.truth import check_failed_back, check_fenced_off, check_moved, check_placed, fence_epoch
 from failover.model.drills import DrillEnded
-from failover.model.journal import JournalEntry, Run
+from failover.model.journal import JournalEntry, Run, RunOpened
 from failover.model.steps import ChangeRecordsStep
 
 
@@ -37,7 +37,9 @@ def failed_expectations(
     if "state" in expect and [run.state.value for run in runs if run.state.value != expect["state"]]:
         wrong.append(f"the runs ended as {[run.state.value for run in runs]}, expected {expect['state']}")
     if "moved" in expect:
-        wrong += check_moved(lab, list(expect["moved"]))
+        plans = (row.entry.plan for row in read_journal() if isinstance(row.entry, RunOpened))
+        risen = sum(step.after - step.before for plan in plans if plan.risen_places for step in plan.scales)
+        wrong += check_moved(lab, list(expect["moved"]), risen)
     if expect.get("home"):
         wrong += check_failed_back(lab)
     wrong += check_placed(lab, expect.get("placed", {}))

@@ -38,7 +38,6 @@ from tests.servers.process import Process, kill_all, wait_until
 
 ZONE, HOST = "corp.test", "127.0.0.1"
 FILES = "/api/v1/namespaces/failover/secrets/failover-files"
-TRACKED = {"argocd.argoproj.io/tracking-id": "shop:apps/Deployment:shop/web"}
 TIMING = {
     "interval": "3s",
     "timeout": "3s",
@@ -73,7 +72,7 @@ class LabCluster:
         self.admin = Requests(port=port, certificate=tls.authority, token="token")
         self.apply(
             "/apis/apps/v1/namespaces/shop/deployments/web",
-            deployment("shop/web", 2, metadata={"annotations": TRACKED}),
+            deployment("shop/web", 2),
         )
         path, spec = (
             "/api/v1/namespaces/default/services/ingress",
@@ -85,7 +84,7 @@ class LabCluster:
     def apply(self, path: str, item: dict[str, Any]) -> None:
         code, answer = self.admin.request(
             "PATCH",
-            f"{path}?fieldManager=argocd-controller",
+            f"{path}?fieldManager=kubectl",
             item,
             content_type="application/apply-patch+yaml",
         )

@@ -137,7 +137,7 @@ class Windows:
             return
         self._waiting.pop(application.name, None)
         await self._keep(AppliedWindow(application=application.name, window=name, run=run))
-        sentence = f"{what}: " + (f"run {run} moves the replicas" if run else "no replicas need to move")
+        sentence = f"{what}: " + (f"run {run} moves the replicas" if run else "no replica moves")
         finished = JobFinished(schedule=schedule_of(application.name, name), result="done", sentence=sentence)
         await self._context.append([("", finished)])
         self._context.emit_event("window.applied", sentence, application=application.name)

@@ -4,8 +4,8 @@ lab:
   nodes: 1
   node: {cpu: "32", memory: 128Gi, pods: "18"}
   applications:
-    - [shop, 1, 24, auto, {policy: {tier: 1, onShortage: shed, load: {utilisation: 100}, survives: region}}]
-    - [thumbnails, 1, 24, auto, {policy: {tier: 9, onShortage: partial}}]
+    - [shop, 1, 24, auto, {policy: {tier: 1, traffic: after-capacity, onShortage: shed, load: {utilisation: 100}, survives: region}}]
+    - [thumbnails, 1, 24, auto, {policy: {tier: 9, traffic: after-capacity, onShortage: partial}}]
 steps:
   - wait-healthy
   - fault: {kind: region, target: north}

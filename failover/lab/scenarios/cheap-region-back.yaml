@@ -1,9 +1,9 @@
-story: The cheapest region fails, and the next cheapest takes over. After the failback, a rebalancing moves four more replicas to the cheapest region.
+story: The cheapest region fails, and the next cheapest takes over. After the failback, a rebalancing moves a quarter of the others' replicas to the cheapest region.
 victim: north
 lab:
   prices: {north: 0.01, south: 0.03, west: 0.05}
   applications:
-    - [shop, 1, 12, auto, {workload: {strategy: cost}}]
+    - [shop, 1, 12, auto, {workload: {strategy: cost}, policy: {load: {utilisation: 30}}}]
 steps:
   - wait-healthy
   - fault: {kind: region, target: north}
@@ -15,9 +15,9 @@ steps:
   - sleep: 11
   - command: [failback, region/north, --yes, --reason, the cheap region is back]
   - wait-placed: {shop: {north-1: 4, south-1: 4, west-1: 4}, within: 120}
-  - command: [rebalance, --moves, "4", --yes, --reason, it is cheaper there]
+  - command: [rebalance, --yes, --reason, it is cheaper there]
 expect:
   verdict: DOWN
   runs: 3
   state: done
-  placed: {shop: {north-1: 8, rest: 4}}
+  placed: {shop: {north-1: 6, rest: 6}}

@@ -1,4 +1,4 @@
-story: Half of one cluster's requests fail, so it leaves DNS, and its clients return after the repair. Then a whole region is lost. Nobody types a command, and real HTTPS clients show the effect. This takes two minutes.
+story: Half of one cluster's requests fail, so it gets more replicas and leaves DNS, and its clients return after the repair. Then a whole region is lost. Nobody types a command, and real HTTPS clients show the effect. This takes two minutes.
 victim: north
 lab:
   applications:

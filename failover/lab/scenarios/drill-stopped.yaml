@@ -2,7 +2,7 @@ story: During a drill, an application fails in a region that took over its traff
 victim: south
 lab:
   drill: {domains: [region/north], how: region, hold: 10m}
-  applications: [[shop, 1, 6, auto, {policy: {rto: 3m}}]]
+  applications: [[shop, 1, 6, recommend, {policy: {rto: 3m}}]]
 steps:
   - wait-healthy
   - start-command: [drill, run, monthly, --yes]

@@ -2,7 +2,7 @@ story: Day begins in the west, and a time window raises that region's weight. Re
 victim: west
 lab:
   applications:
-    - [shop, 1, 12, auto, {window: {region/west: 4}}]
+    - [shop, 1, 12, auto, {window: {region/west: 4}, policy: {load: {utilisation: 30}}}]
     - [ledger, 1, 6]
 steps:
   - wait-healthy
@@ -10,4 +10,4 @@ steps:
 expect:
   runs: 1
   state: done
-  placed: {shop: {west-1: 7, rest: 5}, ledger: {rest: 6}}
+  placed: {shop: {west-1: 6, rest: 6}, ledger: {rest: 6}}
