@@ -127,7 +127,7 @@ CAUGHT = (
     ("knows-only-its-runs", "I43", 1),
     ("overlooks-names", "I44", 1),
     ("keeps-a-substitute", "I44", 1),
-    ("rests-lopsided", "I44", 6),
+    ("rests-lopsided", "I44", 17),
     ("keeps-raised-limits", "I44", 111),
     ("outbox-in-memory", "I45", 13),
     ("leaves-the-volumes", "I47", 9_000_001),
