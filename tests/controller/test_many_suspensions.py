@@ -44,7 +44,9 @@ def test_a_stuck_suspension_delays_other_decisions_only_briefly(
         await fleet.fail()
         monkeypatch.setattr(RecordSteps, stuck_in, lambda *_: asyncio.sleep(60))
         assert await fleet.order(0, wait=False) == "running"
-        monkeypatch.setattr(outages.OutageFinder, "find", lambda _, judgement: searches.append(judgement) or [])
+        monkeypatch.setattr(
+            outages.OutageFinder, "find", lambda _, judgement: searches.append(judgement) or []
+        )
         await fleet.clock.sleep(wait_s - 1)
         assert not searches
         assert fleet.controller.decider.dns_comes_first == (wait_s == 5), "the status waits only for 5 s"
