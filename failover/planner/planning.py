@@ -74,7 +74,7 @@ from failover.planner.target.lost_moves import drained_by_lost_move, only_record
 from failover.planner.target.unread_demand import assumed_demands, with_assumption_noted, with_demands
 from failover.planner.team_steps.ordering import with_team_steps
 
-Refusals = tuple[Refusal, ...]
+PlanRefusals = tuple[Refusal, ...]
 
 
 def plan(snapshot: Snapshot, policy: Policy, request: PlanRequest) -> Plan:
@@ -179,7 +179,7 @@ def _plan_deploy_parts(fleet: FleetView, concerned: tuple[Application, ...]) -> 
     return [split_large_steps(fleet, part) for part in parts]
 
 
-def _plan_return(fleet: FleetView, suspensions: Suspensions, refusals: Refusals) -> Plan:
+def _plan_return(fleet: FleetView, suspensions: Suspensions, refusals: PlanRefusals) -> Plan:
     """Plans a failback. If it only has suspended addresses to restore, it needs no stable period and waits for no run."""
     failback = _plan_failback(fleet, refusals)
     moved = {name for move in fleet.displacements() for name in applications_of(move)}
@@ -196,7 +196,7 @@ def _plan_return(fleet: FleetView, suspensions: Suspensions, refusals: Refusals)
     )
 
 
-def _plan_failback(fleet: FleetView, refusals: Refusals) -> Plan:
+def _plan_failback(fleet: FleetView, refusals: PlanRefusals) -> Plan:
     """Plans the return of everything that finished runs moved off the sources."""
     displacements = fleet.displacements()
     fleet = narrow_to_moved_sources(fleet, displacements)

@@ -7,11 +7,11 @@ from failover.planner.overload.judging import judge_rise
 from failover.planner.overload.rising import decide_rises
 from failover.planner.overload.situation import (
     Errors,
-    Outcome,
     OverloadPlace,
     OverloadSituation,
-    Replicas,
+    PlaceReplicas,
     Rise,
+    RiseOutcome,
 )
 from tests.support.policies import WEB
 
@@ -22,7 +22,7 @@ RISE = Rise(run="prepa-1", opened_mono=NOW - 150, before={WEB: 4}, after={WEB: 8
 
 def place(cluster="north", *, asked=4, ready=None, replicas={}, **fields) -> OverloadPlace:  # noqa: B006
     counts = {"asked": asked, "ready": asked if ready is None else ready, "baseline": 4, "for_clients": 4}
-    return OverloadPlace(cluster=cluster, replicas={WEB: Replicas(**counts | replicas)}, **fields)
+    return OverloadPlace(cluster=cluster, replicas={WEB: PlaceReplicas(**counts | replicas)}, **fields)
 
 
 def judged(outcome, ago_s=0.0) -> Rise:
@@ -44,9 +44,9 @@ def decide(*places) -> tuple[dict, dict]:
         (place(errors=ERRORS, replicas={"most": 6}), 6),
         (place(errors=ERRORS, replicas={"for_rate": 10}), 10),
         (place(errors=ERRORS, has_extra_clients=True, replicas={"for_clients": 6}), 6),
-        (place(errors=ERRORS, asked=6, rise=judged(Outcome.HELPED), replicas={"before_step": 8}), 8),
-        (place(errors=ERRORS, asked=8, rise=judged(Outcome.HELPED_PARTLY)), 16),
-        (place(errors=ERRORS, asked=16, rise=judged(Outcome.HELPED_PARTLY)), None),
+        (place(errors=ERRORS, asked=6, rise=judged(RiseOutcome.HELPED), replicas={"before_step": 8}), 8),
+        (place(errors=ERRORS, asked=8, rise=judged(RiseOutcome.HELPED_PARTLY)), 16),
+        (place(errors=ERRORS, asked=16, rise=judged(RiseOutcome.HELPED_PARTLY)), None),
         (place(errors=ERRORS, asked=8, rise=RISE), None),
         (place(errors=ERRORS, taken_back_mono=NOW - 50), None),
         (place(errors=ERRORS, taken_back_mono=NOW - 500), 8),
@@ -71,7 +71,7 @@ def test_clusters_that_fail_alike_try_one_first() -> None:
     assert decide(place(errors=replace(ERRORS, share=0.4)), south, west)[0] == {"north": 8}
     assert decide(place(errors=ERRORS, asked=8, rise=RISE), south, west)[0] == {}
     assert decide(place(errors=ERRORS, taken_back_mono=NOW - 10), south, west)[0] == {}
-    assert decide(place(asked=8, rise=judged(Outcome.HELPED)), south, west)[0] == {"south": 8, "west": 8}
+    assert decide(place(asked=8, rise=judged(RiseOutcome.HELPED)), south, west)[0] == {"south": 8, "west": 8}
 
 
 def test_a_full_cluster_leaves_the_trial_to_another() -> None:
@@ -82,11 +82,11 @@ def test_a_full_cluster_leaves_the_trial_to_another() -> None:
 @pytest.mark.parametrize(
     ("rise", "fields", "is_taken_back"),
     [
-        (judged(Outcome.STILL_FAILS, 60), {}, True),
-        (judged(Outcome.STILL_FAILS, 10), {}, False),
-        (judged(Outcome.STILL_FAILS, 60), {"has_extra_clients": True}, False),
+        (judged(RiseOutcome.STILL_FAILS, 60), {}, True),
+        (judged(RiseOutcome.STILL_FAILS, 10), {}, False),
+        (judged(RiseOutcome.STILL_FAILS, 60), {"has_extra_clients": True}, False),
         (RISE, {"is_claimed": True}, True),
-        (judged(Outcome.HELPED), {"is_claimed": True}, False),
+        (judged(RiseOutcome.HELPED), {"is_claimed": True}, False),
     ],
 )
 def test_a_rise_is_taken_back(rise, fields, is_taken_back) -> None:
@@ -98,15 +98,15 @@ def test_a_rise_is_taken_back(rise, fields, is_taken_back) -> None:
 @pytest.mark.parametrize(
     ("seconds", "outcome"),
     [
-        ([(0, 4, ERRORS), (100, 4, ERRORS)], Outcome.STARTING),
-        ([(0, 8, ERRORS), (5, 8, ERRORS)], Outcome.WATCHING),
-        ([(0, 8, ERRORS), (20, 8, replace(ERRORS, recent=False))], Outcome.WATCHING),
-        ([(0, 8, ERRORS), (25, 8, None)], Outcome.HELPED),
-        ([(0, 4, ERRORS), (60, 8, None)], Outcome.NEEDLESS),
-        ([(0, 8, ERRORS), (20, 8, ERRORS)], Outcome.STILL_FAILS),
-        ([(0, 8, ERRORS), (50, 8, ERRORS), (70, 8, None)], Outcome.NEEDLESS),
-        ([(0, 8, ERRORS), (40, 8, replace(ERRORS, share_since_ready=0.1))], Outcome.HELPED_PARTLY),
-        ([(0, 8, replace(ERRORS, share=1.0)), (40, 8, replace(ERRORS, share=1.0))], Outcome.WATCHING),
+        ([(0, 4, ERRORS), (100, 4, ERRORS)], RiseOutcome.STARTING),
+        ([(0, 8, ERRORS), (5, 8, ERRORS)], RiseOutcome.WATCHING),
+        ([(0, 8, ERRORS), (20, 8, replace(ERRORS, recent=False))], RiseOutcome.WATCHING),
+        ([(0, 8, ERRORS), (25, 8, None)], RiseOutcome.HELPED),
+        ([(0, 4, ERRORS), (60, 8, None)], RiseOutcome.NEEDLESS),
+        ([(0, 8, ERRORS), (20, 8, ERRORS)], RiseOutcome.STILL_FAILS),
+        ([(0, 8, ERRORS), (50, 8, ERRORS), (70, 8, None)], RiseOutcome.NEEDLESS),
+        ([(0, 8, ERRORS), (40, 8, replace(ERRORS, share_since_ready=0.1))], RiseOutcome.HELPED_PARTLY),
+        ([(0, 8, replace(ERRORS, share=1.0)), (40, 8, replace(ERRORS, share=1.0))], RiseOutcome.WATCHING),
     ],
 )
 def test_a_rise_is_judged_by_the_errors_after_its_pods_were_ready(seconds, outcome) -> None:

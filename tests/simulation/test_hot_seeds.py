@@ -7,7 +7,7 @@ import pytest
 from failover.lab.simulation.behaviour import Behaviour
 from failover.lab.simulation.fault_schedule import ScheduledFault
 from failover.lab.simulation.fleet import AUTOSCALED, HOT_SEEDS, SHAPES, shape_of
-from failover.lab.simulation.judge.record import ServedPlace, Traffic
+from failover.lab.simulation.judge.record import ClientTraffic, ServedPlace
 from failover.lab.simulation.judge.second_faults import SecondFaults
 from failover.lab.simulation.load_effects import COLLAPSE_S, RECOVERY_S, RETRIES_FOR_S, Strain
 from failover.lab.simulation.player import play
@@ -57,7 +57,9 @@ def test_a_second_fault_is_unavoidable_only_until_it_can_be_detected() -> None:
     def share(second: int, answers: float) -> float:
         endpoints = {"south": ServedPlace(answers, 1.0), "west": ServedPlace(1.0, 1.0)}
         moved, unmoved = {"south": 0.5, "west": 0.5}, {"south": 0.3, "west": 0.7}
-        return faults.undetectable_share(second, Traffic(moved, endpoints), Traffic(unmoved, endpoints))
+        return faults.undetectable_share(
+            second, ClientTraffic(moved, endpoints), ClientTraffic(unmoved, endpoints)
+        )
 
     faults = SecondFaults(ttl_s=5)
     assert [share(0, 1.0), share(1, 0.0), share(20, 0.0), share(21, 0.0)] == pytest.approx([0, 0.2, 0.2, 0])

@@ -34,11 +34,11 @@ from failover.planner.overload.judging import judge_rise, settling_s
 from failover.planner.overload.rising import RiseDecision, decide_rises
 from failover.planner.overload.situation import (
     Errors,
-    Outcome,
     OverloadPlace,
     OverloadSituation,
-    Replicas,
+    PlaceReplicas,
     Rise,
+    RiseOutcome,
 )
 from failover.planner.target.fleet_capacity import FleetCapacity
 
@@ -114,7 +114,9 @@ class OverloadWatch:
         }
         places |= {suspension.place for suspension in history.suspensions.values() if suspension.active}
         places |= {
-            place for place, rise in rises.items() if rise.outcome not in (Outcome.HELPED, Outcome.NEEDLESS)
+            place
+            for place, rise in rises.items()
+            if rise.outcome not in (RiseOutcome.HELPED, RiseOutcome.NEEDLESS)
         }
         places |= {place for place in history.rises if self._watched_step(place)}
         lost = {
@@ -163,7 +165,7 @@ class OverloadWatch:
             rise = place.rise and judge_rise(situation, place, place.rise)
             if place.rise is not None and rise is not None:
                 context.rises[application.name, place.cluster] = rise
-                if rise.outcome is Outcome.HELPED and place.rise.outcome is not Outcome.HELPED:
+                if rise.outcome is RiseOutcome.HELPED and place.rise.outcome is not RiseOutcome.HELPED:
                     self._remember(application.name, place.cluster, rise, outlook)
             places.append(replace(place, rise=rise))
         self.decisions[application.name] = decide_rises(replace(situation, places=tuple(places)))
@@ -222,7 +224,7 @@ class OverloadWatch:
             taken_back_mono=self._mono_of(entries.get(RiseRule.TAKEN_BACK)),
         )
 
-    def _note_ready(self, place: ApplicationPlace, replicas: Collection[Replicas]) -> ReadyTimes:
+    def _note_ready(self, place: ApplicationPlace, replicas: Collection[PlaceReplicas]) -> ReadyTimes:
         if place not in self._watched:
             return ReadyTimes(ready=0)
         ready, now = sum(own.ready for own in replicas), self._context.now().mono
@@ -243,13 +245,13 @@ class OverloadWatch:
         outlook: Outlook,
         cluster: ClusterName,
         share: Fraction,
-    ) -> dict[WorkloadRef, Replicas]:
+    ) -> dict[WorkloadRef, PlaceReplicas]:
         step = self._watched_step((application.name, cluster))
         before_step = {row.workload: row.before for row in step.rows} if step else {}
         replicas = {}
         for workload, state, most in workloads_that_may_rise(fleet, application, cluster):
             need = outlook.needs[workload.ref]
-            replicas[workload.ref] = Replicas(
+            replicas[workload.ref] = PlaceReplicas(
                 asked=max(state.asked, self._context.observed.requested_replicas(cluster, workload.ref) or 0),
                 ready=min(state.ready, state.wanted),
                 baseline=need.resting.get(cluster, 0),

@@ -10,7 +10,7 @@ from math import inf
 
 from failover.controller.state.context import Context
 from failover.controller.state.published import cached_places, published_clusters, used_again
-from failover.controller.state.services import PlaceFacts, Services
+from failover.controller.state.services import PlaceState, Services
 from failover.controller.state.shortages import SeenShortages, follow_shortages
 from failover.controller.state.stopped import stops_or_starts
 from failover.health.service.clock import FailureClock
@@ -28,11 +28,11 @@ REST_FACTOR, REST_MAX_S = 5.0, 5.0
 REUSE_FACTOR, QUICK_S = 10.0, 0.02
 """A slow comparison is reused for this multiple of its duration, unless the policy or the runs have changed."""
 
-Published = Mapping[ApplicationName, frozenset[ClusterName]]
+PublishedClusters = Mapping[ApplicationName, frozenset[ClusterName]]
 
 
 @value_type
-class Comparison:
+class FleetComparison:
     """The fleet against its desired state. `about` and `reused_until`: for which policy and runs it holds, and how long."""
 
     desired: Mapping[ApplicationName, DesiredState]
@@ -46,8 +46,8 @@ class Comparison:
 class Facts:
     """`used_again`: the clusters that await an application's failback, but have its clients again."""
 
-    comparison: Comparison
-    published: Published
+    comparison: FleetComparison
+    published: PublishedClusters
     used_again: frozenset[tuple[ClusterName, ApplicationName]]
     health: Mapping[ApplicationName, ApplicationHealth]
     clocks: Mapping[ApplicationName, FailureClock]
@@ -118,7 +118,7 @@ class FactFinder:
             clocks=services.clocks,
         )
 
-    def _compare(self) -> Comparison:
+    def _compare(self) -> FleetComparison:
         context, began = self._context, self._context.now().mono
         before = self._latest.comparison if self._latest else None
         about = (context.policy, len(context.runs), len(context.open_runs()), context.journal.owned)
@@ -151,7 +151,7 @@ class FactFinder:
             drift += items
         drift += removed_application_drift(snapshot, context.policy)
         took_s = context.now().mono - began
-        return Comparison(
+        return FleetComparison(
             desired=desired,
             # A DNS name that several applications have owned in turn is found for each of them.
             drift=tuple({(item.code, item.subject, item.sentence): item for item in drift}.values()),
@@ -160,10 +160,10 @@ class FactFinder:
             reused_until=began + REUSE_FACTOR * took_s if took_s > QUICK_S else began,
         )
 
-    def _places(self, comparison: Comparison) -> dict[ApplicationPlace, PlaceFacts]:
+    def _places(self, comparison: FleetComparison) -> dict[ApplicationPlace, PlaceState]:
         """Only the places that differ from the default. A healthy fleet has none."""
         context = self._context
-        places = defaultdict[ApplicationPlace, PlaceFacts](PlaceFacts)
+        places = defaultdict[ApplicationPlace, PlaceState](PlaceState)
         for place in cached_places(context.policy, context.history.runs, context.now().wall):
             places[place] = replace(places[place], cached=True)
         for item in comparison.drift:
@@ -183,7 +183,7 @@ class FactFinder:
             return True
         return not context.services.of(name, cluster).is_seen_to_serve
 
-    def _note_usual_replicas(self, comparison: Comparison) -> None:
+    def _note_usual_replicas(self, comparison: FleetComparison) -> None:
         context = self._context
         loads = {
             (name, ref): load

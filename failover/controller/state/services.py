@@ -24,7 +24,7 @@ from failover.model.verdict import Judgement, Verdict
 
 
 @value_type
-class PlaceFacts:
+class PlaceState:
     """The DNS and replicas of one application in one cluster, as far as they bear on its health.
 
     * `cached`: it has left DNS, but caches may still lead there.
@@ -37,7 +37,7 @@ class PlaceFacts:
     shortage: tuple[int, int] | None = None
 
 
-IN_ORDER = PlaceFacts()
+IN_ORDER = PlaceState()
 
 
 class Collectors(Protocol):
@@ -66,7 +66,7 @@ class Services:
         self._alike_mono: dict[ApplicationName, float] = {}
         self._adaptive_in: tuple[Policy | None, frozenset[ApplicationName]] = (None, frozenset())
         self._advanced_at = -inf
-        self._places: Mapping[ApplicationPlace, PlaceFacts] = {}
+        self._places: Mapping[ApplicationPlace, PlaceState] = {}
 
     def of(
         self, application: ApplicationName, cluster: ClusterName, own: CheckFinding | None = None
@@ -142,7 +142,7 @@ class Services:
     def advance(
         self,
         published: Mapping[ApplicationName, Collection[ClusterName]],
-        places: Mapping[ApplicationPlace, PlaceFacts],
+        places: Mapping[ApplicationPlace, PlaceState],
     ) -> dict[ApplicationName, ApplicationHealth]:
         """Takes the latest comparison of DNS and replicas, updates onsets and clocks, and returns the values for the status.
 

@@ -7,7 +7,7 @@ Drift (`differences`) is a deviation from the desired state, for example a DNS r
 from collections.abc import Collection, Mapping
 
 from failover.controller.state.context import Context
-from failover.controller.state.facts import Comparison
+from failover.controller.state.facts import FleetComparison
 from failover.controller.state.published import published_clusters
 from failover.controller.status.start_time import StableStartTime
 from failover.execution.journal.run_history import RunHistory
@@ -33,7 +33,7 @@ class DriftRows:
         self._since: dict[tuple[str, str, ApplicationName], StableStartTime] = {}
 
     def rows(
-        self, comparison: Comparison
+        self, comparison: FleetComparison
     ) -> tuple[dict[ApplicationName, document.DesiredRow], list[document.DifferenceRow]]:
         """Returns the desired state of each application, and all drift."""
         now = self._context.now()

@@ -13,12 +13,12 @@ from failover.model.checks import RECENT_FAILURE_S
 from failover.model.ids import ClusterName
 from failover.model.values import value_type
 from failover.planner.overload.situation import (
-    Counts,
     Errors,
-    Outcome,
     OverloadPlace,
     OverloadSituation,
-    Replicas,
+    PlaceReplicas,
+    RiseCounts,
+    RiseOutcome,
 )
 
 RISE_FACTOR, RISE_FACTOR_MAX = 2, 4
@@ -33,13 +33,13 @@ DEAD_FOR_S, ALL_DEAD_FOR_S = 30.0, 10.0
 class RiseDecision:
     """The counts that clusters should rise to, and those that they should return to."""
 
-    rises: Mapping[ClusterName, Counts]
-    take_backs: Mapping[ClusterName, Counts]
+    rises: Mapping[ClusterName, RiseCounts]
+    take_backs: Mapping[ClusterName, RiseCounts]
 
 
 def decide_rises(situation: OverloadSituation) -> RiseDecision:
     """The cluster that fails most comes first."""
-    rises, take_backs = dict[ClusterName, Counts](), dict[ClusterName, Counts]()
+    rises, take_backs = dict[ClusterName, RiseCounts](), dict[ClusterName, RiseCounts]()
     is_on_trial = any(place.rise and place.rise.is_pending and place.errors for place in situation.places)
     for place in sorted(situation.places, key=lambda place: -place.errors.share if place.errors else 0):
         if counts := _counts_to_take_back(situation, place):
@@ -56,12 +56,12 @@ def decide_rises(situation: OverloadSituation) -> RiseDecision:
     return RiseDecision(rises=rises, take_backs=take_backs)
 
 
-def _counts_to_take_back(situation: OverloadSituation, place: OverloadPlace) -> Counts:
+def _counts_to_take_back(situation: OverloadSituation, place: OverloadPlace) -> RiseCounts:
     rise = place.rise
-    if rise is None or rise.outcome in (Outcome.HELPED, Outcome.HELPED_PARTLY):
+    if rise is None or rise.outcome in (RiseOutcome.HELPED, RiseOutcome.HELPED_PARTLY):
         return {}
     is_in_vain = (
-        rise.outcome is Outcome.STILL_FAILS and situation.now_mono - rise.judged_mono >= TAKE_BACK_AFTER_S
+        rise.outcome is RiseOutcome.STILL_FAILS and situation.now_mono - rise.judged_mono >= TAKE_BACK_AFTER_S
     )
     # Under other clusters' clients the replicas may be needed, whatever else fails there.
     if place.has_extra_clients or not (is_in_vain or place.is_claimed):
@@ -73,7 +73,7 @@ def _counts_to_take_back(situation: OverloadSituation, place: OverloadPlace) -> 
     }
 
 
-def _counts_for_known_load(place: OverloadPlace) -> Counts:
+def _counts_for_known_load(place: OverloadPlace) -> RiseCounts:
     """The counts that follow from the clients, from Prometheus or from the last step down. They need no trial."""
     if place.is_suspended:
         # It passes, and would get more clients than its replicas serve, because another cluster stays out.
@@ -91,7 +91,7 @@ def _counts_for_known_load(place: OverloadPlace) -> Counts:
     return _higher(place, counts)
 
 
-def _doubled_counts(situation: OverloadSituation, place: OverloadPlace) -> Counts:
+def _doubled_counts(situation: OverloadSituation, place: OverloadPlace) -> RiseCounts:
     is_due = (
         _is_suspect_without_clients(situation, place) if place.is_suspended else _fails_anew(situation, place)
     )
@@ -100,12 +100,12 @@ def _doubled_counts(situation: OverloadSituation, place: OverloadPlace) -> Count
     return _higher(place, {ref: _doubled(replicas) for ref, replicas in place.replicas.items()})
 
 
-def _doubled(replicas: Replicas) -> int:
+def _doubled(replicas: PlaceReplicas) -> int:
     usual = max(replicas.baseline, replicas.for_clients)
     return min(RISE_FACTOR * max(usual, replicas.ready), RISE_FACTOR_MAX * usual)
 
 
-def _higher(place: OverloadPlace, counts: Counts) -> Counts:
+def _higher(place: OverloadPlace, counts: RiseCounts) -> RiseCounts:
     """Those of the counts that add a replica, within the limits."""
     higher = {}
     for ref, count in counts.items():
@@ -170,6 +170,6 @@ def _trial_failed(situation: OverloadSituation, place: OverloadPlace) -> bool:
     since = place.errors.since_mono if place.errors else situation.now_mono
     return any(
         other.taken_back_mono >= since
-        or (other.rise is not None and other.rise.outcome is Outcome.STILL_FAILS)
+        or (other.rise is not None and other.rise.outcome is RiseOutcome.STILL_FAILS)
         for other in situation.places
     )

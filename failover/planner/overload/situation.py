@@ -8,12 +8,12 @@ from failover.model.ids import ClusterName, RunId
 from failover.model.policy import WorkloadRef
 from failover.model.values import value_type
 
-Counts = Mapping[WorkloadRef, int]
+RiseCounts = Mapping[WorkloadRef, int]
 HIGH_LOAD_S = 600.0
 """For this long after a rise has helped, the load counts as high in the other clusters too."""
 
 
-class Outcome(Enum):
+class RiseOutcome(Enum):
     STARTING = auto()
     WATCHING = auto()
     """The pods are ready, and too little has been measured since."""
@@ -35,10 +35,10 @@ class Rise:
 
     run: RunId
     opened_mono: float
-    before: Counts
-    after: Counts
-    ready_before: Counts
-    outcome: Outcome = Outcome.STARTING
+    before: RiseCounts
+    after: RiseCounts
+    ready_before: RiseCounts
+    outcome: RiseOutcome = RiseOutcome.STARTING
     ready_mono: float = inf
     judged_mono: float = inf
     failed_mono: float = -inf
@@ -47,17 +47,17 @@ class Rise:
 
     @property
     def is_pending(self) -> bool:
-        return self.outcome in (Outcome.STARTING, Outcome.WATCHING)
+        return self.outcome in (RiseOutcome.STARTING, RiseOutcome.WATCHING)
 
     def shows_high_load(self, now_mono: float) -> bool:
         return (
-            self.outcome in (Outcome.HELPED, Outcome.HELPED_PARTLY)
+            self.outcome in (RiseOutcome.HELPED, RiseOutcome.HELPED_PARTLY)
             and now_mono - self.judged_mono < HIGH_LOAD_S
         )
 
 
 @value_type
-class Replicas:
+class PlaceReplicas:
     """One workload in one cluster.
 
     * `for_clients`: the count that serves the cluster's clients at their usual load.
@@ -111,7 +111,7 @@ class OverloadPlace:
     """
 
     cluster: ClusterName
-    replicas: Mapping[WorkloadRef, Replicas]
+    replicas: Mapping[WorkloadRef, PlaceReplicas]
     has_clients: bool = True
     errors: Errors | None = None
     rise: Rise | None = None
@@ -127,7 +127,7 @@ class OverloadPlace:
     @property
     def rose_in_vain(self) -> bool:
         """Whether more replicas have been tried for the present errors, and did not help."""
-        if self.rise is not None and self.rise.outcome is Outcome.STILL_FAILS:
+        if self.rise is not None and self.rise.outcome is RiseOutcome.STILL_FAILS:
             return True
         return self.errors is not None and self.taken_back_mono >= self.errors.since_mono
 

@@ -27,7 +27,7 @@ def _everywhere(shipped: Any, defect: Any) -> list[Patch]:
 
 
 def _misreads(as_read: Callable[[Application], Application]) -> list[Patch]:
-    return _everywhere(why_not_adaptive, lambda one, *rest: why_not_adaptive(as_read(one)))
+    return _everywhere(why_not_adaptive, lambda one, *rest, **more: why_not_adaptive(as_read(one), **more))
 
 
 def suspends_unasked() -> list[Patch]:

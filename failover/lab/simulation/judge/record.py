@@ -70,7 +70,7 @@ def strained(
     return after
 
 
-class Traffic(NamedTuple):
+class ClientTraffic(NamedTuple):
     """One application in the fleet or in a copy of it: each cluster's share of the clients, and how it serves them."""
 
     clients: Mapping[str, float]

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from .record import ServedPlace, Traffic
+from .record import ClientTraffic, ServedPlace
 from .reference import REACTION_S
 from .rules import DETECTION_S
 
@@ -16,7 +16,7 @@ class SecondFaults:
         self._new_until: dict[str, float] = {}
         """By cluster: until when its latest fault can be neither detected nor answered."""
 
-    def undetectable_share(self, now: float, fleet: Traffic, untouched: Traffic) -> float:
+    def undetectable_share(self, now: float, fleet: ClientTraffic, untouched: ClientTraffic) -> float:
         """The share of the requests that fail in clusters with a new fault, beyond those that fail there in the untouched copy.
 
         The copy shows the faults, because it has no changes of the controller.

@@ -12,7 +12,7 @@ from failover.lab.simulation.true_state import TrueState
 from failover.model.ids import ClusterName
 
 from . import truth
-from .record import ServedPlace, Traffic, failures_of
+from .record import ClientTraffic, ServedPlace, failures_of
 from .untouched import UntouchedTwin
 
 BORROWER, LENDER = "shop", "ledger"
@@ -34,7 +34,7 @@ class ShedReplicas:
         self._before_shedding.setdefault(ClusterName(event.target), event.seen)
         self._lacking.setdefault(ClusterName(event.target), event.seen)
 
-    def shed_share(self, lender: Traffic, demand: float) -> float:
+    def shed_share(self, lender: ClientTraffic, demand: float) -> float:
         """The share of the lender's requests that would not fail if no replica had been shed."""
         world, ref = self._world, MAIN_WORKLOADS[LENDER]
         unshed = dict(lender.endpoints)
@@ -46,7 +46,7 @@ class ShedReplicas:
                 continue
             carries = truth.carried_by(world, min(before, self._twin.ready(name, ref)), demand)
             unshed[name] = unshed[name]._replace(carries=max(carries, unshed[name].carries))
-        return lender.failing - Traffic(lender.clients, unshed).failing
+        return lender.failing - ClientTraffic(lender.clients, unshed).failing
 
     def needless_share(
         self,

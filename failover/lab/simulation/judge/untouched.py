@@ -20,7 +20,7 @@ from failover.model.ids import ClusterName
 from failover.model.policy import WorkloadRef
 
 from . import truth
-from .record import NO_ADDRESS, ServedPlace, Traffic, strained
+from .record import NO_ADDRESS, ClientTraffic, ServedPlace, strained
 
 
 class UntouchedTwin:
@@ -53,7 +53,7 @@ class UntouchedTwin:
             published_after = truth.shares_of(self._world, application, [after])
             removed |= published_before.keys() - published_after.keys()
 
-    def measure(self, application: str, endpoints: Mapping[str, ServedPlace], demand: float) -> Traffic:
+    def measure(self, application: str, endpoints: Mapping[str, ServedPlace], demand: float) -> ClientTraffic:
         """The application's traffic in the copy. `endpoints` and `demand` are the fleet's."""
         world, ref = self._world, MAIN_WORKLOADS[application]
         parts = world.parts if ref in world.parts else ()
@@ -67,7 +67,7 @@ class UntouchedTwin:
                 writes=self._reaches_writer(application),
             )
         clients = self._resolvers[application].ask(self._dns_answer(application, places))
-        return Traffic(clients, strained(self._strains[application], clients, places))
+        return ClientTraffic(clients, strained(self._strains[application], clients, places))
 
     def ready(self, name: ClusterName, ref: WorkloadRef) -> int:
         """The copy's ready replicas. After a person has deleted or scaled down the workload, they are the fleet's."""

@@ -30,13 +30,13 @@ from .circumstances import ReferenceMeter
 from .mandate import MandateReader
 from .record import (
     BeforeAndAfter,
+    ClientTraffic,
     JudgedChange,
     JudgedFleet,
     JudgeRecord,
     PageableFault,
     Second,
     ServedPlace,
-    Traffic,
     Unavoidable,
     failures_of,
 )
@@ -194,7 +194,7 @@ class Witness:
         needless = self._shed.needless_share(clients, self._endpoints, demands)
         untouched, stranded, unavoidable = {}, {}, {}
         for name, endpoints in self._endpoints.items():
-            in_fleet = Traffic(clients[name], endpoints)
+            in_fleet = ClientTraffic(clients[name], endpoints)
             in_twin = self._twin.measure(name, endpoints, demands[name])
             untouched[name] = in_twin.failing
             stranded[name] = sum(
