@@ -180,7 +180,7 @@ class Fleet:
             self.rig,
             "shop",
             mode="auto",
-            traffic=None,  # The scenarios are about confirmed moves; the benchmark `peers` plays `adaptive`.
+            traffic="after-capacity",  # The scenarios are about confirmed moves; the benchmark `peers` plays `adaptive`.
             dns=[{"name": SHOP, "zone": "main", "ttl": f"{self.ttl_s}s"}],
             probe={**derived, "caFile": "../shop-ca.pem"},
             rto="3m",

@@ -238,7 +238,11 @@ def test_an_upgrade_restarts_the_leader_last(fleet: Installation) -> None:
 
 def test_a_deploy_pages_nobody(fleet: Installation) -> None:
     policies.change_spec(
-        fleet.rig, "web", mode="auto", traffic=None, dns=[{"name": WEB, "zone": "main", "ttl": "5s"}]
+        fleet.rig,
+        "web",
+        mode="auto",
+        traffic="after-capacity",
+        dns=[{"name": WEB, "zone": "main", "ttl": "5s"}],
     )
     fleet.type("failover policy push policies --yes")
     wait_until_only_a_deploy_is_missing(fleet)
