@@ -183,7 +183,7 @@ RUN_IN_ANOTHER_FORM = {
         "python -m tests.outages 07 --seed 2 --tell",
     ),
     "It computes for many minutes. tests/cli/test_simulate.py runs it with a few seeds.": (
-        "failover simulate --seeds 68466001..68466400",
+        "failover simulate --seeds 71100001..71100160",
     ),
     "It computes for minutes. tests/disasters/test_disasters.py runs it with one story and a few random cases.": (
         "make disasters",

@@ -15,7 +15,6 @@ OVER_A_MINUTE = {
     COLLISION: SINGLE_WRITER,
     NO_NAMESPACE: "without `traffic: adaptive`, only a person fails back, or moves clients from a cluster whose probe passes",
     "87197364-shed-until-failback": "without `traffic: adaptive`, only a person's failback ends what the estimate has shed for",
-    "752222697-lost-changes": "after a restore, the failover waits until a person runs `failover resume` (I28)",
 }
 
 
