@@ -4,6 +4,7 @@ The `victim` is the failure domain that the scenario breaks. An "epoch" is the n
 takeover.
 """
 
+from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
@@ -38,7 +39,9 @@ def failed_expectations(
         wrong.append(f"the runs ended as {[run.state.value for run in runs]}, expected {expect['state']}")
     if "moved" in expect:
         plans = (row.entry.plan for row in read_journal() if isinstance(row.entry, RunOpened))
-        risen = sum(step.after - step.before for plan in plans if plan.risen_places for step in plan.scales)
+        risen = Counter[str]()
+        for step in (step for plan in plans if plan.risen_places for step in plan.scales):
+            risen[f"{step.workload.namespace}/{step.workload.name}"] += step.after - step.before
         wrong += check_moved(lab, list(expect["moved"]), risen)
     if expect.get("home"):
         wrong += check_failed_back(lab)

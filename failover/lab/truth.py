@@ -9,6 +9,7 @@ import json
 import threading
 import time
 import urllib.request
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -159,8 +160,11 @@ def check_removed_from_dns(lab: LabProcesses, domain: str) -> list[str]:
     return wrong
 
 
-def check_moved(lab: LabProcesses, moved: list[str], risen: int = 0) -> list[str]:
-    """Check that traffic and replicas have moved away from exactly these clusters. `risen` more replicas may still run."""
+def check_moved(lab: LabProcesses, moved: list[str], risen: Mapping[str, int] | None = None) -> list[str]:
+    """Check that traffic and replicas have moved away from exactly these clusters.
+
+    `risen`: by NAMESPACE/NAME, the replicas that rises have added. Those may still run.
+    """
     wrong: list[str] = []
     serving = sorted(one.address for one in lab.lab.clusters if one.name not in moved)
     for app in lab.lab.applications:
@@ -187,7 +191,7 @@ def check_moved(lab: LabProcesses, moved: list[str], risen: int = 0) -> list[str
             totals[name] = totals.get(name, 0) + ready
     for name, fleet_wide in expected_workloads(lab).items():
         wanted = fleet_wide - unreachable * (fleet_wide // len(lab.lab.clusters))
-        if not wanted <= totals.get(name, 0) <= wanted + risen:
+        if not wanted <= totals.get(name, 0) <= wanted + (risen or {}).get(name, 0):
             wrong.append(
                 f"{name} has {totals.get(name, 0)} ready replicas, expected {wanted} (excluded clusters: {moved or 'none'})"
             )

@@ -230,7 +230,7 @@ def _least_for_clients(
     """
     application, clients = case.application, clients_in(fleet, case.application)
     running = {name: one.state.wanted for name, one in rows.items()}
-    need = replace(need_of(fleet, application, case.workload).without_doubt, load=usual_load(application))
+    need = replace(need_of(fleet, application, case.workload).without_mesh, load=usual_load(application))
     now = service(clients, need, running, floor=application.floor)
     if not now.needed:
         return {}, {}
@@ -487,9 +487,15 @@ def _kept_for_clients_notes(application: Application, changes: Sequence[Shift]) 
     if not any(change.rule == "capacity-floor" and change.more <= 0 for change in changes):
         return
     if application.load.utilisation:
-        limit = "a cluster gives a quarter of its replicas at most, as far as the stated `load` allows, and more after half an hour without errors"
+        limit = (
+            "a cluster gives a quarter of its replicas at most, as far as the stated `load` allows, "
+            "and more after half an hour without errors"
+        )
     else:
-        limit = "each cluster keeps the replicas that its clients have had; to move more, state the Application's `load`, or change the DNS weights"
+        limit = (
+            "each cluster keeps the replicas that its clients have had; "
+            "to move more, state the Application's `load`, or change the DNS weights"
+        )
     yield f"the placement is not reached: {limit}"
 
 

@@ -99,7 +99,10 @@ class OverloadWatch:
         self._next_decision, self._rests_until = ended + DECIDE_EVERY_S, ended + REST_FACTOR * (ended - began)
 
     def _places_to_watch(self, failing: Mapping[ApplicationPlace, ServiceHealth]) -> set[ApplicationPlace]:
-        """Those that fail, are suspended, or have a rise or a recent step down. A lost cluster takes no replicas, and would only cost time."""
+        """Those that fail, are suspended, or have a rise or a recent step down.
+
+        A lost cluster takes no replicas, and would only cost time.
+        """
         context, history = self._context, self._context.history
         rises = {}
         for place, entries in history.rises.items():
@@ -297,13 +300,16 @@ class OverloadWatch:
         return replace(errors, share_since_ready=tally.share_at_most)
 
     def _errors_of_step(self, place: ApplicationPlace, rise: Rise | None) -> Errors | None:
-        """The errors that a step down has caused. One replica too few fails so little that the checks need minutes to say so."""
+        """The errors that a step down has caused.
+
+        With one replica too few, so few requests fail that the checks need minutes to call it a failure.
+        """
         if (step := self._watched_step(place)) is None:
             return None
         stepped_mono = self._mono_of(step)
         tally = self._context.checks.tally_since(*place, stepped_mono)
         if rise is not None and stepped_mono < rise.opened_mono:
-            # The step is being reversed. The checks forget so few errors now and then, although they go on.
+            # The checks drop rare errors from their tally, so these count until the returning pods are ready.
             fails = self._context.now().mono <= rise.ready_mono
         else:
             fails = significantly_exceeds(tally.failed, tally.among, 100 * HEALTHY_SHARE)

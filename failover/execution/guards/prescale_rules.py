@@ -22,7 +22,7 @@ def prescales_applications(plan: Plan) -> bool:
 
 
 def needless_prescaling_refusals(plan: Plan, situation: GuardContext) -> Iterator[Refusal]:
-    """Refuses to pre-scale for a cluster in which none of the plan's applications fails, has risen, is suspended or is withheld."""
+    """Refuses to pre-scale for a cluster in which no application fails, has risen, is suspended or is withheld."""
     applications = [one for one in situation.policy.applications if one.name in plan.changed]
     for cluster in plan.sources:
         if not any(_may_be_replaced(one, cluster, situation) for one in applications):

@@ -23,10 +23,8 @@ def usual_minimums(
     usual = fleet.snapshot.usual.get((application.name, workload.ref), {})
     if not any(0 < baseline.get(name, 0) < count for name, count in usual.items()):
         return {}
-    clients, need = (
-        clients_in(fleet, application),
-        need_of(fleet, application, workload, resting=baseline).without_doubt,
-    )
+    clients = clients_in(fleet, application)
+    need = need_of(fleet, application, workload, resting=baseline).without_mesh
     if need.autoscaled or need.each or not (need.follows_names and clients.known):
         return {}
     shares = clients.baseline_shares(baseline)
@@ -34,7 +32,7 @@ def usual_minimums(
     if workload.released is not None and workload.released.replicas is not None:
         demands = [min(demand, Fraction(workload.released.replicas)) for demand in demands]
     demand, proven = demands
-    # A standby that was started by hand may get clients in a failback, so it must not lose its few replicas to the others.
+    # A standby that was started by hand may get clients in a failback, so it keeps its few replicas.
     minimums = {name: count for name, count in baseline.items() if name in clients.listed - usual.keys()}
     for name, share in shares.items():
         needed = replicas_needed(application, share * demand, Purpose.PLANNED, proven=share * proven)

@@ -46,10 +46,10 @@ class Need:
     placed: Mapping[ClusterName, int] = field(default_factory=dict)
     """The replicas that have a node, ready or not."""
     may_follow_names: bool = False
-    """Only the benefit of the doubt keeps `follows_names` from holding."""
+    """`follows_names` holds, unless a mesh or another way in connects the clusters."""
 
     @property
-    def without_doubt(self) -> Need:
+    def without_mesh(self) -> Need:
         """For a planned change, which must not count on a mesh that nobody has stated."""
         return replace(self, follows_names=True) if self.may_follow_names else self
 
@@ -234,7 +234,7 @@ def follows_names(
 
     A single writer serves all. So may a workload that no Service selects, or one of several that a mesh connects. A
     policy that states its `load` asks for the load of each cluster, so it is not given the benefit of that doubt.
-    `in_doubt`: the answer where it is open.
+    `in_doubt`: the answer if nothing tells whether such a connection exists.
     """
     many = [one for one in application.workloads if not one.has_single_writer(by_volume=False)]
     if all(one.ref != workload.ref for one in many):

@@ -427,7 +427,7 @@ def _minimums_for_traffic(
         rule.cluster in item.after for rule in item.workload.placement
     ):
         return {}
-    need = need_of(fleet, application, item.workload, item.written).without_doubt
+    need = need_of(fleet, application, item.workload, item.written).without_mesh
     found = service(clients_in(fleet, application), need, item.after, floor=application.floor)
     return {
         name: replicas_needed(application, needed, Purpose.PLANNED) for name, needed in found.needed.items()
