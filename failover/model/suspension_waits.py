@@ -15,6 +15,8 @@ class SuspensionWaitCause(StrEnum):
     """Too few replicas are ready elsewhere."""
     OVERLOADED = "overloaded"
     """It has taken over another cluster's clients, and may merely be overloaded."""
+    HELP_COMING = "help-coming"
+    """It seems overloaded, and is about to get replicas or lose clients. A steering waits for that too."""
     UNDONE = "undone"
     """Its suspension did not help and was undone. Automation does not try again, so a person is needed."""
     # The address is suspended.

@@ -1,12 +1,14 @@
 """Gathers the facts by which `planner/suspensions/` decides whether an application's addresses leave DNS, or return."""
 
 from collections.abc import Iterator
+from datetime import datetime
 
 from failover.controller.state.context import Context
 from failover.execution.guards.guard_context import GuardContext
 from failover.execution.guards.return_rules import automatic_moves, relapses_of
 from failover.health.service.suspension import FOLLOW_S
 from failover.model.ids import ClusterName
+from failover.model.plan import RunKind
 from failover.model.policy import Application, WorkloadRef
 from failover.model.suspensions import AddressReason, Suspension, why_not_adaptive
 from failover.model.values import replace
@@ -42,6 +44,7 @@ def address_situation(context: Context, fleet: FleetView, application: Applicati
                 suspension=guards.suspensions.get((application.name, cluster)),
                 absence=absence,
                 was_lost=_was_lost(context, cluster),
+                returned_at=_returned_at(application, cluster, guards),
                 awaits_rise=cluster in rises
                 and rises[cluster].is_pending
                 and not context.checks.is_lossy(application.name, cluster),
@@ -65,6 +68,20 @@ def _was_lost(context: Context, cluster: ClusterName) -> bool:
     if is_dead:
         return verdict is None or verdict.control.state is not SignalState.UP
     return now - logs.revived_mono((cluster, "")) < FOLLOW_S
+
+
+def _returned_at(application: Application, cluster: ClusterName, guards: GuardContext) -> datetime | None:
+    last = guards.suspensions.get((application.name, cluster))
+    if last is None or last.active:
+        return None
+    if last.reason is not AddressReason.MOVED:
+        return last.changed_at
+    failbacks = [
+        run.opened_at
+        for run in guards.history
+        if run.run_kind is RunKind.FAILBACK and application.name in run.returned and cluster in run.sources
+    ]
+    return max(failbacks, default=None)
 
 
 def _absence(application: Application, cluster: ClusterName, guards: GuardContext) -> Suspension | None:

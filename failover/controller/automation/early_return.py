@@ -1,6 +1,6 @@
 """Takes an automatic evacuation or steering of an adaptive application back, by a failback.
 
-That happens at once while clients fail elsewhere. Otherwise it happens only after a brief outage or the application's own,
+That happens at once while clients fail elsewhere, even if a failback in stages has begun. Otherwise it happens only after a brief outage or the application's own,
 or while clients fail for lack of the replicas that were shed for it.
 It never happens where one cluster is active. `planner/suspensions/returning.py` holds the rule for the return.
 """
@@ -28,11 +28,12 @@ from failover.model.journal import AUTOMATION, AbortRequested, Run, StepState
 from failover.model.plan import RunKind, releases_stuck
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Application, TrafficOrder
-from failover.model.steps import is_change
+from failover.model.steps import ChangeRecordsStep, is_change
 from failover.model.suspensions import AddressOrder, AddressReason
 from failover.model.values import replace
 from failover.planner import plan as make_plan
-from failover.planner.suspensions.returning import decide_return
+from failover.planner.suspensions.returning import decide_return, is_staying_risky
+from failover.planner.suspensions.situation import AddressSituation
 
 BRIEF = timedelta(minutes=2)
 """An outage was brief if the checks passed again this soon after its move began."""
@@ -45,6 +46,8 @@ class DueReturn:
     application: ApplicationName
     sources: tuple[ClusterName, ...]
     at_once: bool
+    is_needed: bool
+    """Clients fail elsewhere."""
 
 
 class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
@@ -110,6 +113,19 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
             if not any(part.database for part in run.plan.applications)
         ]
 
+    def _failbacks_between_stages(self, sources: Sequence[ClusterName]) -> list[Run]:
+        """The automatic failbacks to these clusters that have returned some of the clients, and wait with the others."""
+        return [
+            run
+            for run in self.context.open_runs()
+            if run.actor == AUTOMATION and run.plan.run_kind is RunKind.FAILBACK
+            if run.dns_landed and set(run.plan.sources) == set(sources)
+            if any(
+                isinstance(step, ChangeRecordsStep) and run.steps[step.id].state is StepState.PENDING
+                for step in run.plan.steps
+            )
+        ]
+
     def _return_from(
         self, application: Application, runs: Sequence[Run], situation: GuardContext
     ) -> DueReturn | None:
@@ -127,17 +143,18 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
         )
         if is_left_to_a_person and not clients_fail_elsewhere(application, own[0], situation):
             return None
-        reasons = self._reasons_to_return(application, own)
-        at_once = AddressReason.NEEDED in reasons
-        if not reasons or (is_left_to_a_person and not at_once):
+        facts = address_situation(self.context, fleet_as_sent(self.context), application)
+        reasons = self._reasons_to_return(facts, own)
+        is_needed = AddressReason.NEEDED in reasons
+        if not reasons or (is_left_to_a_person and not is_needed):
             return None
-        return DueReturn(application=application.name, sources=sources, at_once=at_once)
+        at_once = is_needed or is_staying_risky(facts)
+        return DueReturn(application=application.name, sources=sources, at_once=at_once, is_needed=is_needed)
 
     def _reasons_to_return(
-        self, application: Application, clusters: Sequence[ClusterName]
+        self, facts: AddressSituation, clusters: Sequence[ClusterName]
     ) -> set[AddressReason]:
         """Asks the rule for the return about each cluster. Empty if one of them has to wait."""
-        facts = address_situation(self.context, fleet_as_sent(self.context), application)
         places = [place for place in facts.places if place.cluster in clusters]
         # A failback first restores the baseline of an autoscaler that has shrunk for want of clients.
         restored = {
@@ -156,12 +173,13 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
     async def plan(self, returns: tuple[DueReturn, ...]) -> Proposal | None:
         context, sources, at_once = self.context, returns[0].sources, returns[0].at_once
         names = frozenset(due.application for due in returns)
-        reason = f"{', '.join(sources)} has recovered" + (", and clients fail elsewhere" if at_once else "")
+        reason, blocking = f"{', '.join(sources)} has recovered", self._waiting_moves()
+        if any(due.is_needed for due in returns):
+            reason += ", and clients fail elsewhere"
+            blocking += self._failbacks_between_stages(sources)
         abort = AbortRequested(actor=AUTOMATION, reason=reason, gives_way_to="failback")
-        if waiting := [
-            run for run in self._waiting_moves() if run.abort is None and names & set(run.applications)
-        ]:
-            await context.append([(run.id, abort) for run in waiting])
+        if blocking := [run for run in blocking if run.abort is None and names & set(run.applications)]:
+            await context.append([(run.id, abort) for run in blocking])
         if names <= {name for name, _ in context.busy()}:
             return None
         await context.observed.catch_up(context.policy, dict.fromkeys(sources, context.now().mono), READ_S)

@@ -39,6 +39,7 @@ from failover.model.policy import Mode
 from failover.model.reasons import WORKLOAD_MISSING, Refusal
 from failover.model.snapshot import Snapshot
 from failover.model.steps import ScaleStep
+from failover.model.suspension_waits import SuspensionWaitCause
 from failover.model.values import replace
 from failover.planner import widen
 
@@ -113,7 +114,8 @@ class OutageDecider:
         """Plan the response to one outage, then open or widen runs for what the guards allow and record what they refuse."""
         context = self.context
         plan, snapshot = await self.planner.plan(case)
-        if _is_answered_by_suspension(context, case, plan) or self._finder.is_recovering(case):
+        is_answered = _is_answered_by_suspension(context, case, plan) or _is_help_coming(context, case)
+        if is_answered or self._finder.is_recovering(case):
             self._record_refusals(case, ())
             return
         if plan.own_failure and (older := tuple(older_controller_refusals(context))):
@@ -328,6 +330,14 @@ def _is_answered_by_suspension(context: Context, case: Outage, plan: Plan) -> bo
         )
         and not any(releases_stuck(step, plan) for step in plan.scales)
     )
+
+
+def _is_help_coming(context: Context, case: Outage) -> bool:
+    """Whether an application's own outage is taken for an overload that is about to end. Its clients then stay."""
+    waits = (
+        context.suspension_waits.get((name, source)) for name in case.applications for source in case.sources
+    )
+    return any(wait is not None and wait.cause is SuspensionWaitCause.HELP_COMING for wait in waits)
 
 
 def _waiting_for_capacity(plan: Plan) -> Iterator[Refusal]:

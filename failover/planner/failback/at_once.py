@@ -1,4 +1,4 @@
-"""Plans the failback of an application whose clients fail elsewhere: one DNS change, to the replicas that are ready now.
+"""Plans the failback of an application whose clients fail elsewhere, or may soon: one DNS change, to the replicas that are ready now.
 
 The replacement replicas stay, and are removed later like pre-scaled ones.
 """
@@ -24,7 +24,7 @@ def plan_return_at_once(fleet: FleetView, application: Application) -> Applicati
         for name, duty in duties_of(fleet, application, AfterPlan(returning=fleet.sources)).items()
     }
     ramp = plan_ramp(fleet, replace(application, failback_steps=(100,)), duties, ())
-    outlook = outlook_of(fleet, application)
+    outlook = outlook_of(fleet, application).cautious
     after = outlook.with_shares(outlook.clients.after(ramp.net).shares(outlook.baseline))
     if not ramp.net or after.failing > outlook.now().failing:
         return None
@@ -35,7 +35,7 @@ def plan_return_at_once(fleet: FleetView, application: Application) -> Applicati
         application=application.name,
         mode=application.mode,
         notes=(
-            "clients fail in the other clusters, so they return in one step, and the replacement replicas stay for now",
+            "the other clusters may not carry all clients, so those return in one step, and the replacement replicas stay for now",
         ),
         placements=tuple(replace(row, after=row.before) for row in rows),
         records=tuple(change for _, change in ramp.net),

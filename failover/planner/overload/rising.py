@@ -138,7 +138,8 @@ def _may_have_collapsed(situation: OverloadSituation, place: OverloadPlace, erro
     if not all(replicas.ready for replicas in place.replicas.values()):
         return False
     others = [other for other in situation.places if other.has_clients and other is not place]
-    if not others or _rise_has_helped(situation):
+    lacks_pods = any(own.ready < min(own.asked, own.for_clients) for own in place.replicas.values())
+    if not others or lacks_pods or _rise_has_helped(situation):
         return True
     others_serve = any(other.errors is None for other in others)
     return situation.now_mono - errors.since_mono >= (DEAD_FOR_S if others_serve else ALL_DEAD_FOR_S)

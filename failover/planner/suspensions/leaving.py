@@ -79,6 +79,8 @@ def decide_leaving(
             sentence="the checks have not shown that it is dead, or worse than the other clusters",
         )
     going = {place.cluster, *leaving}
+    if help_coming := _describe_coming_help(situation, place, times, going, dead=finding.dead):
+        return SuspensionWait(cause=SuspensionWaitCause.HELP_COMING, sentence=help_coming)
     # Collapsed replicas recover only without their clients, so they get that relief as soon as others can give it.
     gets_relief = finding.dead and _others_carry(situation, going, surge=1.0, load=AFTER_OVERLOAD)
     if _may_be_overloaded(situation, place, times) and not gets_relief:
@@ -116,6 +118,51 @@ def _was_undone(situation: AddressSituation, place: AddressPlace) -> bool:
         return False
     failing_for_s = situation.now.mono - (place.health.since_mono or situation.now.mono)
     return situation.seconds_since(last.changed_at) - failing_for_s < RELAPSE_WINDOW_S
+
+
+def _describe_coming_help(
+    situation: AddressSituation,
+    place: AddressPlace,
+    times: FailureTimes,
+    leaving: Collection[ClusterName],
+    *,
+    dead: bool,
+) -> str:
+    """Why replicas that seem to have collapsed will soon recover where they are; "" if nothing is under way.
+
+    Their clients would only carry the collapse to the next cluster.
+    """
+    if not dead or place.was_lost:
+        return ""
+    for other in situation.others(place):
+        move, returned_at = other.suspension, other.returned_at
+        if move is None or returned_at is None or not situation.began_to_fail_after(place, move):
+            continue
+        fails_for_s = situation.now.mono - (place.health.since_mono or situation.now.mono)
+        failed_first = situation.seconds_since(returned_at) < fails_for_s
+        if failed_first and situation.seconds_since(returned_at) < situation.ttl_s + RECOVERY_S:
+            return f"it may merely be overloaded, and the clients of {other.cluster} are returning there"
+    rise_is_near = place.awaits_rise or situation.now.mono - times.found_mono < SCALING_S
+    if rise_is_near and _has_collapsed(situation, [place.cluster]):
+        outlook = situation.outlook.cautious
+        placed = {
+            (cluster, ref): max(ready, outlook.needs[ref].placed.get(cluster, 0))
+            for (cluster, ref), ready in outlook.ready.items()
+            if ref in outlook.needs
+        }
+        afterwards = outlook.with_shares(outlook.without(leaving), placed).clusters
+        if any(cluster.overloaded for cluster in afterwards.values()):
+            return (
+                "it has too few ready replicas and gets more; the other clusters have too few for its clients"
+            )
+    return ""
+
+
+def _has_collapsed(situation: AddressSituation, dead: Collection[ClusterName]) -> bool:
+    """Whether one of these clusters, which answer nobody, has ready replicas, if too few. That shows that they collapse."""
+    predicted = situation.outlook.cautious.now().clusters
+    loads = [cluster.load for name, cluster in predicted.items() if name in dead]
+    return any(load is not None and 1 < load < inf for load in loads)
 
 
 def _may_be_overloaded(situation: AddressSituation, place: AddressPlace, times: FailureTimes) -> bool:
@@ -235,7 +282,5 @@ def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], 
     # slow pods, that is less than the wait costs for certain.
     failing = failing_share([place for place in situation.places if place.clients])
     is_worth_trying = failing * wait_s > (1 - failing) * (situation.ttl_s + RECOVERY_S)
-    # A cluster that answers nobody although most of its replicas are ready, if too few, shows that they do collapse.
-    loads = [cluster.load for name, cluster in outlook.now().clusters.items() if name in leaving]
-    has_collapsed = dead and any(load is not None and 1 < load < inf for load in loads)
-    return 0.0 if is_worth_trying and not (situation.application.load.collapses or has_collapsed) else wait_s
+    collapses = situation.application.load.collapses or (dead and _has_collapsed(situation, leaving))
+    return 0.0 if is_worth_trying and not collapses else wait_s

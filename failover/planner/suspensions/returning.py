@@ -65,9 +65,21 @@ def decide_return(
     return _order(absence, reason, f"its checks have passed for {wait_s:.0f} s", percent)
 
 
+def is_staying_risky(situation: AddressSituation) -> bool:
+    """Whether the clusters that have taken over clients may be too small for them. A return then has no stages.
+
+    Stages protect clients from a cluster that might fail again. Each lasts a TTL, in which the others' load may still grow.
+    """
+    outlook = situation.outlook.cautious
+    return any(
+        predicted.overloaded and outlook.has_extra_clients(cluster)
+        for cluster, predicted in outlook.now().clusters.items()
+    )
+
+
 def _next_percent(situation: AddressSituation, absence: Suspension) -> int:
     """The next stage that the weights can express, as the percentage that it really gives. Its check and its texts use that."""
-    if not (absence.has_weights and situation.adaptive):
+    if not (absence.has_weights and situation.adaptive) or is_staying_risky(situation):
         return 100
     record_sets = {(name.zone, *held.key): held for name, held in situation.outlook.clients.names.items()}
     weighted = [name for name in absence.names if name.has_weights and name.key in record_sets]

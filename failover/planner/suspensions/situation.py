@@ -41,6 +41,8 @@ class AddressPlace:
     """The whole cluster has lately failed its probe, and its API server was not seen to be up. No overload does that."""
     awaits_rise: bool = False
     """It has been given more replicas, and it is too early to tell whether they end its errors."""
+    returned_at: datetime | None = None
+    """When a restore or a failback last gave it clients."""
 
     @property
     def finding(self) -> FailureEvidence | None:
