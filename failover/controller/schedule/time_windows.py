@@ -66,7 +66,8 @@ class Windows:
         """Apply windows that are in force and not applied yet. Raises StoreError."""
         context = self._context
         now = context.now()
-        if now.mono - self._checked < CHECK_EVERY_S:
+        # A new leader may not have read the clusters' copies of the baseline yet, and would take a surplus for it.
+        if now.mono - self._checked < CHECK_EVERY_S or context.judgement.warm_up:
             return
         self._checked = now.mono
         if self._applied is None:

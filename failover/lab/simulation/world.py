@@ -358,7 +358,7 @@ class SimulatedWorld(TrueState):
         except FailoverError as error:
             answer = {"error": f"{type(error).__name__}: {error}"}
         typed.answered_at = self.mono
-        self.log(f"person {verb} {request} -> {str(answer)[:100]}")
+        self.log(f"person {verb} {request} -> {answer.get('error') or str(answer)[:100]}")
         self.note(
             trace.CommandAnswered(
                 at=self.mono,

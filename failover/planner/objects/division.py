@@ -20,6 +20,7 @@ from failover.planner.clients.delisted import takeover_replicas
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import service
 from failover.planner.clients.sizing import Purpose, replicas_needed
+from failover.planner.clients.surplus import highest_of, risen_replicas, without_surplus
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import Eligibility, Loss, PlacementRequest, candidates, is_single_writer
 from failover.planner.moves.volumes import clusters_with_its_data
@@ -385,26 +386,30 @@ def _final_division(
     item = _without_idle_surplus(fleet, application, item, open_to, least=least)
     baseline = _baseline_to_restore(fleet, application, item)
     takeover = takeover_replicas(fleet, application, item.workload, published_in(fleet, application))
-    baseline = {**baseline, **{name: max(count, baseline.get(name, 0)) for name, count in takeover.items()}}
-    if waiting := _down_to_their_shares(item, open_to, baseline, least=least):
+    risen = risen_replicas(fleet, application, item.workload.ref, item.before, baseline)
+    kept, for_clients = highest_of(baseline, takeover), _minimums_for_traffic(fleet, application, item)
+    if waiting := _down_to_their_shares(item, open_to, kept, highest_of(for_clients, risen), least=least):
         return waiting
-    if for_clients := _minimums_for_traffic(fleet, application, item):
-        kept = {
-            rule.cluster: max(
-                rule.min_replicas, baseline.get(rule.cluster, 0), for_clients.get(rule.cluster, 0)
-            )
-            for rule in item.workload.placement
-        }
-        item = replace(item, after=_remove_surplus(item, open_to, kept, least=least))
-    return replace(item, after=_remove_surplus(item, open_to, baseline, least=least))
+    kept = highest_of(kept, risen)
+    # The manifests' total is reached even if the clients' minimums, which are rounded up, add up to more.
+    for bound in (highest_of(kept, for_clients), kept):
+        item = replace(item, after=_remove_surplus(item, open_to, bound, least=least))
+    return replace(
+        item, risen=tuple(name for name in sorted(risen) if item.after.get(name, 0) > baseline[name])
+    )
 
 
 def _down_to_their_shares(
-    item: ReplicaDivision, open_to: Sequence[ClusterName], baseline: Mapping[ClusterName, int], *, least: int
+    item: ReplicaDivision,
+    open_to: Sequence[ClusterName],
+    baseline: Mapping[ClusterName, int],
+    for_clients: Mapping[ClusterName, int],
+    *,
+    least: int,
 ) -> ReplicaDivision | None:
     """Handle surplus replicas in clusters that cannot be changed now; return None if there is no such surplus.
 
-    The other clusters scale down only to their own shares, which their clients need, so the total stays too high for now.
+    The other clusters scale down only to their own shares, and to what their clients need, so the total stays too high for now.
     """
     if not item.written or sum(item.after.values()) <= item.written:
         return None
@@ -412,7 +417,7 @@ def _down_to_their_shares(
     fuller = sorted(
         name for name, count in item.after.items() if name not in open_to and count > shares.get(name, 0)
     )
-    after = _remove_surplus(item, open_to, shares, least=least)
+    after = _remove_surplus(item, open_to, highest_of(shares, for_clients), least=least)
     too_many = sum(after.values()) > item.written
     return replace(item, after=after, waits_for=tuple(fuller)) if fuller and too_many else None
 
@@ -455,21 +460,19 @@ def _without_idle_surplus(
 
 
 def _remove_surplus(
-    item: ReplicaDivision, open_to: Sequence[ClusterName], baseline: Mapping[ClusterName, int], *, least: int
+    item: ReplicaDivision, open_to: Sequence[ClusterName], kept: Mapping[ClusterName, int], *, least: int
 ) -> dict[ClusterName, int]:
-    """Takes surplus replicas away, one by one where a cluster is furthest above its share. Each keeps `least`, and its `baseline` ones."""
-    after = dict(item.after)
-    rules = {rule.cluster: rule for rule in item.workload.placement}
-    for _ in range(sum(after.values()) - (item.written or 0)):
-        above = [name for name in open_to if after[name] > max(least, baseline.get(name, 0))]
-        able = [name for name in above if after[name] > rules[name].min_replicas] or above
-        if not able:
-            break
-        fullest = max(able, key=lambda name: (_removal_rank(rules[name], after[name]), name))
-        after[fullest] -= 1
+    """Lowers the counts towards the manifests' total, and below the placement's minimums only last. Each cluster keeps `least`."""
+    rules, after = item.workload.placement, dict(item.after)
+    kept = highest_of(kept, dict.fromkeys(open_to, least))
+    for bound in (highest_of(kept, {rule.cluster: rule.min_replicas for rule in rules}), kept):
+        after = without_surplus(
+            after,
+            sum(after.values()) - (item.written or 0),
+            # New replicas go to the first name, so a deploy of the former total restores the former counts.
+            clusters=sorted(open_to, reverse=True),
+            least=bound,
+            weights={rule.cluster: rule.weight for rule in rules},
+            groups={rule.cluster: rule.group for rule in rules},
+        )
     return after
-
-
-def _removal_rank(rule: PlacementRule, replicas: int) -> tuple[int, float]:
-    """Ranks clusters for removing replicas: later placement groups first, then the most replicas per weight."""
-    return rule.group, replicas / rule.weight if rule.weight else float("inf")

@@ -39,6 +39,8 @@ class ReplicaDivision:
     """Clusters that do not get the version."""
     waits_for: tuple[ClusterName, ...] = ()
     """Clusters that run more than their share, and cannot be changed now."""
+    risen: tuple[ClusterName, ...] = ()
+    """Clusters that keep the replicas of a rise."""
 
     @property
     def serving(self) -> list[ClusterName]:
@@ -61,6 +63,11 @@ class ReplicaDivision:
             return (
                 f"{self.written} across all clusters, but {self.total} replicas run until a later "
                 f"deploy can scale cluster {join_abbreviated(self.waits_for)}"
+            )
+        if self.risen:
+            return (
+                f"{self.written} across all clusters, plus those that ended failed requests in "
+                f"{join_abbreviated(self.risen)}, which automation removes in steps"
             )
         if self.standby:
             return (

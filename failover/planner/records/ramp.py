@@ -20,6 +20,7 @@ from failover.model.steps import Step
 from failover.model.team_steps import StepPlace
 from failover.model.values import replace, value_type
 from failover.model.zones import DNSName
+from failover.planner.clients.needs import outlook_of
 from failover.planner.desired.names import Duties, desired_values, owners_of
 from failover.planner.desired.routing_weights import desired_record_set
 from failover.planner.fleet_view import FleetView
@@ -140,7 +141,7 @@ def plan_ramp(
         ):
             held_back[name] = refusal
         elif way.stages:
-            ways.append(_with_former_ttl(fleet, application, way))
+            ways.append(_with_former_ttl(fleet, application, _without_overloads(fleet, application, way)))
             if publishes_one(name) and len(application.failback_steps) > 1 and fleet.sources:
                 notes.append(
                     f"DNS name {what} points to only one cluster at a time, so its traffic "
@@ -194,6 +195,34 @@ def _plan_record_ramp(
         parts = [record_set(name, current | frozenset(order[:count])) for count in counts]
     stages = tuple(with_values_of(one, held or one, staged) for one in (*parts, record_set(name, goal)))
     return _RecordRamp(name=name, held=held, home=home, stages=stages)
+
+
+def _without_overloads(fleet: FleetView, application: Application, way: _RecordRamp) -> _RecordRamp:
+    """Skips each stage that would overload a returning cluster, which the harm check would refuse for ever.
+
+    Without weights, the first address that returns gets more than its usual share. For example, a region has two of five
+    equal clusters. Alone, one of them gets a quarter of the clients instead of a fifth.
+    """
+    if way.held is None or len(way.stages) < 2:
+        return way
+    outlook = outlook_of(fleet, application)
+    outlook = outlook.cautious if application.load.collapses else outlook
+    # The stages begin once the baseline replicas are ready.
+    ready = {
+        (cluster, ref): max(count, outlook.needs[ref].resting.get(cluster, 0))
+        for (cluster, ref), count in outlook.ready.items()
+        if ref in outlook.needs
+    }
+
+    def overloaded(after: RecordSet) -> set[ClusterName]:
+        clients = outlook.clients.after([(way.name.zone, RecordChange(before=way.held, after=after))])
+        predicted = outlook.with_shares(clients.shares(outlook.baseline), ready).clusters
+        return {cluster for cluster in fleet.sources & predicted.keys() if predicted[cluster].overloaded}
+
+    stages, in_the_end = [way.held], overloaded(way.stages[-1])
+    for stage in way.stages[:-1]:
+        stages.append(stage if overloaded(stage) <= in_the_end else stages[-1])
+    return replace(way, stages=(*stages[1:], way.stages[-1]))
 
 
 def _with_former_ttl(fleet: FleetView, application: Application, way: _RecordRamp) -> _RecordRamp:

@@ -5,11 +5,8 @@ of the total and stay where they run. Unneeded replacements are removed first fr
 clients. `homes` are the clusters being failed back to.
 """
 
-import heapq
-from collections import Counter
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
-from datetime import timedelta
 from math import ceil
 
 from failover.model.ids import ClusterName
@@ -21,6 +18,7 @@ from failover.planner.clients.floor import floor_replicas
 from failover.planner.clients.minimums import raise_to_minimums, usual_minimums
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.sizing import replicas_needed
+from failover.planner.clients.surplus import highest_of, risen_replicas, without_surplus
 from failover.planner.desired.names import has_current_inventory
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.client_shares import replicas_for_peaks
@@ -30,8 +28,6 @@ from failover.planner.presence import Presence, presence_in
 from failover.planner.target.baseline import WorkloadReplicas, baseline_of
 from failover.planner.target.fleet_capacity import FleetCapacity
 from failover.planner.together.groups import Group, group_by_workload, runs_in_each
-
-SURGE_MAY_LAST = timedelta(hours=1)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -288,16 +284,12 @@ def remove_replacements(
         # The others carry all clients, so only replicas that a failback brings back make any unneeded.
         excess = serving - rows.total if fleet.returns else 0
     weights = client_weights(fleet, application, target)
-    kept = Counter(takeover_of(fleet, application, target, reached))
-    kept |= Counter(usual_minimums(fleet, application, target.workload, rows.resting))
-    if fleet.returns:
-        kept |= Counter(_risen_replicas(fleet, application, target))
-    if target.has_absent_baseline:
-        need = need_of(fleet, application, target.workload)
-        returning = failback_clusters(fleet).intersection(reached)
-        kept |= Counter(replicas_for_peaks(clients_in(fleet, application), need, target.absent, returning))
-    excess = _empty_extra_clusters(target, [name for name in raised if name not in kept], excess, reached)
-    _remove_replicas(target, raised, excess, weights, kept)
+    for_clients = _least_for_clients(fleet, application, target, reached)
+    excess = _empty_extra_clusters(
+        target, [name for name in raised if not for_clients.get(name)], excess, reached
+    )
+    kept = highest_of(rows.resting, for_clients)
+    goal |= without_surplus(goal, excess, clusters=sorted(raised), least=kept, weights=weights)
     if making_capacity:
         least = (
             0
@@ -308,27 +300,27 @@ def remove_replacements(
             )
         )
         spare = min(serving, rows.total) - max(1, least)
-        _remove_replicas(
-            target,
-            [name for name in raised if name in making_capacity],
-            min(spare, sum(target.no_room.values())),
-            weights,
-            kept,
-        )
+        surplus = min(spare, sum(target.no_room.values()))
+        crowded = sorted(name for name in raised if name in making_capacity)
+        goal |= without_surplus(goal, surplus, clusters=crowded, least=kept, weights=weights)
 
 
-def _risen_replicas(fleet: FleetView, application: Application, target: Target) -> dict[ClusterName, int]:
-    """The replicas that a failback leaves for a removal in watched steps, because a rise has lately ended errors."""
-    snapshot, name = fleet.snapshot, application.name
-    failed = (snapshot.failed_counts.get((name, cluster, target.ref)) for cluster in target.goal)
-    if not any(count and snapshot.now.wall - count.at < SURGE_MAY_LAST for count in failed):
-        return {}
-    # A standby loses its clients in the failback, so it has nothing to watch.
-    return {
-        cluster: count
-        for cluster, count in target.goal.items()
-        if (name, cluster) in snapshot.risen and target.replicas.at(cluster).resting
-    }
+def _least_for_clients(
+    fleet: FleetView, application: Application, target: Target, reached: Collection[ClusterName]
+) -> dict[ClusterName, int]:
+    """The replicas that each cluster keeps for its clients, whatever the total says."""
+    baseline = target.replicas.resting
+    bounds = [
+        takeover_of(fleet, application, target, reached),
+        usual_minimums(fleet, application, target.workload, baseline),
+    ]
+    if fleet.returns:
+        bounds.append(risen_replicas(fleet, application, target.ref, target.goal, baseline))
+    if target.has_absent_baseline:
+        need = need_of(fleet, application, target.workload)
+        returning = failback_clusters(fleet).intersection(reached)
+        bounds.append(replicas_for_peaks(clients_in(fleet, application), need, target.absent, returning))
+    return highest_of(*bounds)
 
 
 def client_weights(fleet: FleetView, application: Application, target: Target) -> Mapping[ClusterName, float]:
@@ -362,26 +354,3 @@ def _empty_extra_clusters(
         if target.goal[name] <= excess:
             excess, target.goal[name] = excess - target.goal[name], 0
     return excess
-
-
-def _remove_replicas(
-    target: Target,
-    clusters: Collection[ClusterName],
-    replicas: int,
-    weights: Mapping[ClusterName, float],
-    kept: Mapping[ClusterName, int],
-) -> None:
-    """Lowers the goal by up to `replicas`, always in the cluster with the most replicas for its weight, and never below a
-    baseline or the count to be `kept`.
-    """
-    goal = target.goal
-
-    def turn(name: ClusterName) -> tuple[float, ClusterName]:
-        return -goal[name] / weights[name] if weights.get(name) else float("-inf"), name
-
-    turns = sorted(map(turn, clusters))
-    while turns and replicas > 0:
-        name = heapq.heappop(turns)[1]
-        if goal[name] > max(target.replicas.at(name).resting, kept.get(name, 0)):
-            goal[name], replicas = goal[name] - 1, replicas - 1
-            heapq.heappush(turns, turn(name))
