@@ -12,7 +12,7 @@ from failover.model.ids import ClusterName
 from failover.model.policy import Application, Workload
 from failover.planner.clients.floor import floor_replicas
 from failover.planner.clients.needs import clients_in, need_of
-from failover.planner.clients.sizing import replicas_needed
+from failover.planner.clients.sizing import Purpose, replicas_needed
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.clients import Clients
 
@@ -67,9 +67,8 @@ def _has_foreign_address(fleet: FleetView, clients: Clients) -> bool:
 
 def takeover_minimum(application: Application, replicas: int) -> int:
     """How many of a cluster's `takeover_replicas` must run before the clients move. A low `floor` permits no overload."""
-    return max(
-        ceil(floor_replicas(demand=replicas, floor=application.floor)), replicas_needed(application, replicas)
-    )
+    at_floor = ceil(floor_replicas(demand=replicas, floor=application.floor))
+    return max(at_floor, replicas_needed(application, replicas, Purpose.PLANNED))
 
 
 def takeover_replicas(

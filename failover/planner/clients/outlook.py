@@ -123,8 +123,8 @@ class Outlook:
     def overloaded(self) -> frozenset[ClusterName]:
         """The clusters that were measured to fail under other clusters' clients, without the replicas for them.
 
-        A failure is the cluster's own if another one is sure to bear as much for each replica, and shows no trouble. So is
-        the loss of every pod, if that other one still answers.
+        A failure is the cluster's own if another one is sure to bear as much for each replica, and shows no trouble. A total
+        failure is so if that other one still answers.
         """
         shares, usual = self.shares, self.usual_shares
         suspects = [
@@ -146,8 +146,8 @@ class Outlook:
         answering = [multiple for cluster, multiple in multiples.items() if self.errors.get(cluster, 0) < 1]
         overloaded = set()
         for cluster in suspects:
-            has_no_pod = not any(count for (name, _), count in self.ready.items() if name == cluster)
-            borne = max(answering if has_no_pod else untroubled, default=0) if is_certain else 0
+            is_dead = self.errors[cluster] >= 1
+            borne = max(answering if is_dead else untroubled, default=0) if is_certain else 0
             if multiples.get(cluster, 0) > max(ROUNDING, borne):
                 overloaded.add(cluster)
         return frozenset(overloaded)

@@ -26,6 +26,7 @@ from failover.planner.fleet_view import FleetView, view_fleet
 from failover.planner.moves.client_shares import replicas_for_peaks
 from failover.planner.moves.losses import candidates
 from failover.planner.placement.eligibility import cordon_of
+from failover.planner.presence import Presence, presence_in
 from failover.planner.steps.assumptions import assumptions_of
 from failover.planner.steps.builder import ApplicationSteps, Builder, Resize
 from failover.planner.steps.split import split_large_steps
@@ -54,7 +55,7 @@ def workloads_that_may_rise(
     """The workloads that automation may give more replicas in this cluster, each with its state and its highest count."""
     # The overload may fail the cluster's own probe, which would rule it out as a target for replacements.
     runs = fleet.serves(cluster) or fleet.kind(cluster) is VerdictKind.DATA_PLANE_DOWN
-    if not (runs and fleet.fresh(cluster)) or (cluster, application.name) in fleet.snapshot.away:
+    if not (runs and fleet.fresh(cluster)) or presence_in(fleet, application, cluster) is Presence.AWAY:
         return
     if cordon_of(fleet.entries[cluster], fleet.snapshot.cordons) is not None:
         return
@@ -217,7 +218,7 @@ def _assemble(fleet: FleetView, parts: Sequence[ApplicationSteps], reason: str) 
 def _additions(
     fleet: FleetView, application: Application, goals: Goals, capacity: FleetCapacity, reason: str
 ) -> Iterator[Resize]:
-    """Raises each workload towards its goals. An empty cluster, or one that awaits its failback, stays as it is."""
+    """Raises each workload towards its goals. An empty cluster, or one whose clients were moved away, stays as it is."""
     for workload in application.workloads:
         wanted = goals(fleet, application, workload, capacity)
         for rule in workload.placement:
@@ -226,7 +227,7 @@ def _additions(
                 not state
                 or not state.wanted
                 or state.unscalable
-                or (cluster, application.name) in fleet.snapshot.away
+                or presence_in(fleet, application, cluster) is Presence.AWAY
             ):
                 continue
             limits = (

@@ -143,7 +143,10 @@ def _describe_coming_help(
         if failed_first and situation.seconds_since(returned_at) < situation.ttl_s + RECOVERY_S:
             return f"it may merely be overloaded, and the clients of {other.cluster} are returning there"
     rise_is_near = place.awaits_rise or situation.now.mono - times.found_mono < SCALING_S
-    if rise_is_near and _has_collapsed(situation, [place.cluster]):
+    has_lost_pods = not situation.outlook.has_extra_clients(place.cluster) and _has_collapsed(
+        situation, [place.cluster]
+    )
+    if rise_is_near and has_lost_pods:
         outlook = situation.outlook.cautious
         placed = {
             (cluster, ref): max(ready, outlook.needs[ref].placed.get(cluster, 0))
