@@ -32,7 +32,7 @@ from failover.planner.placement.engine.problem import ReplicaCountReason
 from failover.planner.placement.free_capacity import FreeCapacity
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import placement_reason
-from failover.planner.records.record_changes import Traffic, plan_traffic
+from failover.planner.records.moved_records import Traffic, plan_traffic
 from failover.planner.steps.builder import ApplicationSteps, Builder, Resize, ids
 from failover.planner.target.lost_moves import emptied_by_lost_move
 from failover.planner.target.target import current_targets

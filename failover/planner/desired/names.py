@@ -13,7 +13,7 @@ from enum import Enum
 from failover.model.ids import ClusterName
 from failover.model.inventory import WorkloadState
 from failover.model.policy import Application, Workload, WorkloadRef
-from failover.model.records import RecordType
+from failover.model.records import RecordSet, RecordType
 from failover.model.values import value_type
 from failover.model.zones import DNSName
 from failover.planner.desired.weak_standbys import TO_DESIRED_STATE, weak_standbys
@@ -22,7 +22,7 @@ from failover.planner.moves.empty_starts import closed_to_clients
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.placement.eligibility import cordon_of
 from failover.planner.records.addresses import publishable, removed_by_sync, suspended_values
-from failover.planner.records.record_changes import current_set, publishes_one, values_of
+from failover.planner.records.record_changes import publishes_one, values_of
 from failover.planner.together.groups import groups_of, published_in, scales_to_zero
 
 ReplicaCounts = Mapping[tuple[ClusterName, WorkloadRef], int]
@@ -40,6 +40,8 @@ class TrafficDuty(Enum):
     CROWDED = "has no capacity for enough replicas of"
     RESERVE = "keeps only a standby's replicas of"
     AWAY = "is awaiting failback and does not serve"
+    SOURCE = "is being left by"
+    """A move takes its clients away now, even from a name's last record. The move says why it refuses such a change."""
 
     @property
     def leaves(self) -> bool:
@@ -271,14 +273,15 @@ def should_leave(name: DNSName, duties: Duties, cluster: ClusterName) -> bool:
 
 
 def desired_values(
-    fleet: FleetView, name: DNSName, duties: Duties, may_leave: Collection[ClusterName] | None = None
+    fleet: FleetView,
+    name: DNSName,
+    held: RecordSet | None,
+    duties: Duties,
+    may_leave: Collection[ClusterName] | None,
 ) -> frozenset[str]:
-    """Return the values that a DNS name should hold. Values that belong to no cluster stay, and the last values stay until some
-    cluster can serve.
-
-    `may_leave`: the only clusters that a plan may remove, unless the name publishes a single cluster; None for all.
-    """
-    current = values_of(name, current_set(fleet, name))
+    """The values of a name without weights; see `desired_record_set`. A name that publishes one cluster ignores `may_leave`."""
+    current = values_of(name, held)
+    last_resort = frozenset() if TrafficDuty.SOURCE in duties.values() else current
 
     def stays(value: str) -> bool:
         """Whether a published value remains, because no cluster is behind it or one of its clusters is not being removed."""
@@ -295,11 +298,11 @@ def desired_values(
     ]
     staying -= removed_by_sync(fleet, name, current, staying.union(*serving))
     if publishes_one(name):
-        return _first_serving_values(fleet, name, duties, staying, serving) or current
+        return _first_serving_values(fleet, name, duties, staying, serving) or last_resort
     alive = any(
         not fleet.kind(one).no_longer_serves for value in staying for one in owners_of(fleet, name, value)
     )
-    return staying.union(*serving) if serving or alive else current
+    return staying.union(*serving) if serving or alive or not last_resort else last_resort
 
 
 def _first_serving_values(

@@ -1,5 +1,6 @@
-"""Computes the desired weights of DNS routing records whose normal (baseline) weights another tool or a person has chosen.
+"""Turns the clusters' duties into the record set of a DNS name. Moves, failbacks, deploys, repairs and `status` all ask here.
 
+A name without weights gains and loses values. Other names have baseline weights that a tool or a person has chosen.
 A record keeps its baseline weight unless the application was moved away from its cluster. For example, Terraform's weight 70
 for `east` is 0 during a drain, and 70 again after the failback. A standby record normally gets no traffic: it is either off
 until failover raises its weight, or a secondary that the DNS provider falls back to.
@@ -8,7 +9,7 @@ until failover raises its weight, or a secondary that the DNS provider falls bac
 whether it should get clients.
 """
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
 from failover.model.ids import ClusterName
 from failover.model.members import Weight
@@ -24,7 +25,7 @@ from failover.planner.records.addresses import (
     removed_by_sync,
     suspended_values,
 )
-from failover.planner.records.record_changes import current_set, is_steered_by_weight
+from failover.planner.records.record_changes import current_set, is_steered_by_weight, record_set, values_of
 from failover.planner.records.record_weights import (
     activated_standbys,
     cap_standby_weights,
@@ -32,6 +33,7 @@ from failover.planner.records.record_weights import (
     default_weight,
     is_normally_off,
     standby_weights,
+    with_needed_standbys,
 )
 from failover.planner.records.weight_edits import switched_off, with_weights, without
 
@@ -41,29 +43,73 @@ def desired_answers(
 ) -> frozenset[str]:
     """Return the values that a DNS name should resolve to, whether it has plain or routing records."""
     held = current_set(fleet, name)
-    if held is not None and is_steered_by_weight(name, held):
-        return frozenset(desired_record_set(fleet, application, name, held, duties).answered)
-    return frozenset() if name.steered else desired_values(fleet, name, duties)
+    if name.steered and held is None:
+        return frozenset()
+    return values_of(name, desired_record_set(fleet, application, name, held, duties))
 
 
 def desired_record_set(
     fleet: FleetView,
     application: Application,
     name: DNSName,
+    held: RecordSet | None,
+    duties: Duties,
+    *,
+    may_leave: Collection[ClusterName] | None = None,
+    carry: Callable[[Collection[ClusterName]], bool] | None = None,
+) -> RecordSet:
+    """The record set that `held` becomes under these duties.
+
+    * Values that belong to no cluster stay. So do the last values, until some cluster can serve, unless they are a move's.
+    * `may_leave`: the only clusters that may lose their clients; None for all.
+    * `carry(clusters)`: whether these clusters need no standby record beside them. By default, any that serves will do.
+    """
+    if held is None or not is_steered_by_weight(name, held):
+        return record_set(name, desired_values(fleet, name, held, duties, may_leave))
+    wanted, standbys = _wanted_weights(fleet, application, name, held, duties, may_leave)
+    own = cluster_values(fleet, held)
+    after = cap_standby_weights(with_weights(held, wanted, default_weight(held, own)))
+
+    def suffices(records: RecordSet) -> bool:
+        if carry is None:
+            return _is_served(fleet, records, duties)
+        owners = cluster_values(fleet, records)
+        return carry({cluster for value in records.answered for cluster in owners.get(value, ())})
+
+    after = with_needed_standbys(after, standbys, suffices)
+    if TrafficDuty.SOURCE in duties.values():
+        return after
+    if not _is_served(fleet, after, duties):  # a secondary still returns: the provider may fail over to it
+        secondaries = {value: weight for value, weight in wanted.items() if _is_secondary(held, value)}
+        return with_weights(held, secondaries) if secondaries else held
+    if held.steered:
+        return after
+    unlisted = [value for value, clusters in own.items() if set(clusters).isdisjoint(name.clusters)]
+    return without(after, [value for value in unlisted if not after.weight_of(value)])
+
+
+def _is_secondary(held: RecordSet, value: str) -> bool:
+    return held.is_standby(value) and not is_normally_off(held, value)
+
+
+def _wanted_weights(
+    fleet: FleetView,
+    application: Application,
+    name: DNSName,
     held: RecordSet,
     duties: Duties,
-    may_leave: Collection[ClusterName] | None = None,
-) -> RecordSet:
-    """Return the record set with its desired weights. `may_leave`: the only clusters that may be turned off; None for all.
-
-    Values that belong to no cluster stay. The last active values stay until some cluster can serve.
-    """
+    may_leave: Collection[ClusterName] | None,
+) -> tuple[dict[str, Weight], list[str]]:
+    """The weights that the duties ask for, and the standby records that could take clients."""
     own = cluster_values(fleet, held)
     usual = default_weight(held, own)
 
+    def is_left(cluster: ClusterName) -> bool:
+        return duties.get(cluster) is TrafficDuty.SOURCE
+
     def is_home(cluster: ClusterName) -> bool:
         here = cluster in fleet.sources or (cluster, application.name) not in fleet.snapshot.away
-        return here and fleet.serves(cluster)
+        return here and fleet.serves(cluster) and not is_left(cluster)
 
     def leaves(cluster: ClusterName) -> bool:
         due = duties[cluster].leaves if cluster in name.clusters else not held.steered
@@ -86,9 +132,9 @@ def desired_record_set(
     overwritten = {one.value for one in held.resting if one.overwritten}
     for value, clusters in own.items():
         home = all(map(is_home, clusters))
-        if held.is_standby(value) and not is_normally_off(
-            held, value
-        ):  # a secondary rests switched on, also without replicas
+        if all(map(is_left, clusters)):
+            wanted |= switched_off(held, (value,))
+        elif _is_secondary(held, value):  # it rests switched on, also without replicas
             wanted |= {value: held.baseline_weight(value)} if home else {}
         elif all(map(leaves, clusters)):
             wanted |= switched_off(held, (value,))
@@ -102,21 +148,8 @@ def desired_record_set(
         value for value in (*own, *wanted) if (wanted[value] if value in wanted else held.weight_of(value))
     }
     wanted |= switched_off(held, removed_by_sync(fleet, name, own, in_use))
-    secondaries = {
-        value: weight
-        for value, weight in wanted.items()
-        if held.is_standby(value) and not is_normally_off(held, value)
-    }
-    after = cap_standby_weights(with_weights(held, wanted, usual))
-    if not _is_served(fleet, after, duties):
-        standbys = [value for value in own if is_normally_off(held, value) and any(map(serves, own[value]))]
-        after = with_weights(after, standby_weights(after, [one for one in standbys if one not in unfit]))
-    if not _is_served(fleet, after, duties):  # a secondary still returns: the provider may fail over to it
-        return with_weights(held, secondaries) if secondaries else held
-    unlisted = (value for value, clusters in own.items() if not any(one in name.clusters for one in clusters))
-    return (
-        after if held.steered else without(after, [value for value in unlisted if not after.weight_of(value)])
-    )
+    standbys = [value for value in own if is_normally_off(held, value) and any(map(serves, own[value]))]
+    return wanted, [value for value in standbys if value not in unfit]
 
 
 def _is_served(fleet: FleetView, after: RecordSet, duties: Duties) -> bool:

@@ -28,7 +28,7 @@ from failover.planner.placement.eligibility import (
     last_resorts,
 )
 from failover.planner.placement.result import Move
-from failover.planner.records.record_changes import Traffic, plan_traffic
+from failover.planner.records.moved_records import Traffic, plan_traffic
 from failover.planner.records.record_weights import standby_clusters
 from failover.planner.together.groups import published_in
 

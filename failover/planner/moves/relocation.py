@@ -35,7 +35,7 @@ from failover.planner.moves.volumes import (
 from failover.planner.placement.adapter import JointPlacement
 from failover.planner.placement.new_nodes import new_nodes_note
 from failover.planner.placement.result import Move, move_of
-from failover.planner.records.record_changes import Traffic
+from failover.planner.records.moved_records import Traffic
 from failover.planner.steps.builder import ApplicationSteps
 from failover.planner.together.groups import published_in
 

@@ -25,7 +25,7 @@ from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import PlacementRequest
 from failover.planner.moves.volumes import can_back_up
 from failover.planner.placement.result import Move
-from failover.planner.records.record_changes import Traffic
+from failover.planner.records.moved_records import Traffic
 from failover.planner.records.weight_edits import with_weights, without
 from failover.planner.steps.builder import Builder, ReadyTarget, Resize, ids
 

@@ -21,7 +21,7 @@ from failover.model.team_steps import StepPlace
 from failover.model.values import replace, value_type
 from failover.model.zones import DNSName
 from failover.planner.clients.needs import outlook_of
-from failover.planner.desired.names import Duties, desired_values, owners_of
+from failover.planner.desired.names import Duties, owners_of
 from failover.planner.desired.routing_weights import desired_record_set
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.addresses import suspended_values
@@ -88,7 +88,7 @@ def plan_ramp(
     """Plans the stages that bring the application's DNS names to their desired values.
 
     `duties` says which clusters should get clients, and `may_leave` limits which may be removed from DNS (see
-    `desired_values`). If one DNS name cannot be changed, a failback is refused, unless it is an AAAA record whose clients stay
+    `desired_record_set`). If one DNS name cannot be changed, a failback is refused, unless it is an AAAA record whose clients stay
     served. Other plans change the rest and report that name.
     """
     if may_leave is not None and application.beside is not None:
@@ -116,16 +116,12 @@ def plan_ramp(
         held = current_set(fleet, name)
         if fleet.sources and points_outside_fleet(fleet, name, held):
             continue
+        goal = desired_record_set(fleet, application, name, held, duties, may_leave=may_leave)
         if held is not None and is_steered_by_weight(name, held):
-            way = _plan_weight_ramp(
-                fleet,
-                application,
-                name,
-                desired_record_set(fleet, application, name, held, duties, may_leave),
-            )
+            way = _plan_weight_ramp(fleet, application, name, goal)
             notes += _switching_notes(fleet, application, way)
         else:
-            way = _plan_record_ramp(fleet, application, name, desired_values(fleet, name, duties, may_leave))
+            way = _plan_record_ramp(fleet, application, name, values_of(name, goal))
         if way.stages and not is_managed(fleet, application.name, name):
             refusal = not_adopted_refusal(application.name, name.zone, (what,))
             changed = values_of(name, way.held) ^ values_of(name, way.stages[-1])

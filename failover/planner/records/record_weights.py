@@ -14,9 +14,7 @@ from failover.model.members import Routing, Weight
 from failover.model.policy import Application
 from failover.model.record_families import has_uneven_families, switched_off_weights
 from failover.model.records import FULL_WEIGHT, RecordSet, RecordType
-from failover.model.zones import DNSName
 from failover.planner.fleet_view import FleetView
-from failover.planner.records.addresses import publishable
 from failover.planner.records.weight_edits import scaled_weight, switched_off, with_weights
 
 WEIGHT_MAX = 255
@@ -91,48 +89,17 @@ def cluster_values(fleet: FleetView, held: RecordSet) -> dict[str, tuple[Cluster
     return {value: clusters for value, clusters in found.items() if clusters}
 
 
-def with_sources_off(
-    fleet: FleetView,
-    name: DNSName,
-    held: RecordSet,
-    takes_traffic: Callable[[ClusterName], bool],
-    carry: Callable[[Collection[ClusterName]], bool],
+def with_needed_standbys(
+    held: RecordSet, standbys: Collection[str], suffices: Callable[[RecordSet], bool]
 ) -> RecordSet:
-    """Returns the record set with the sources off, and with baseline weights for the clusters that may take clients.
-
-    Standby records are activated only if the remaining clusters cannot `carry` the clients.
-    """
-    own = cluster_values(fleet, held)
-    usual = default_weight(held, own)
-    taking = [
-        value
-        for cluster in name.clusters
-        if cluster not in fleet.sources and takes_traffic(cluster)
-        for value in publishable(fleet, name, cluster)
-    ]
-    standbys = [value for value in taking if is_normally_off(held, value)]
-    wanted = {
-        value: held.baseline_weight(value) if value in own else usual
-        for value in taking
-        if value not in standbys and (value in own or not held.steered)
-    }
-    wanted |= switched_off(
-        held, [value for value, clusters in own.items() if fleet.sources.issuperset(clusters)]
-    )
-    after = with_weights(held, wanted, usual)
-
-    def carries(one: RecordSet) -> bool:
-        return carry(
-            {cluster for value in one.answered for cluster in fleet.owners.get((held.record_type, value), ())}
-        )
-
-    if set(standbys) <= set(activated_standbys(after)) or carries(after):
-        return after
-    turns = group_by_rank(held, standbys) if held.routing is Routing.SWITCHED else [standbys]
-    tried = [
-        with_weights(after, standby_weights(after, {*turn, *activated_standbys(after)})) for turn in turns
-    ] or [after]
-    return next(filter(carries, tried), tried[0]) if tried[1:] else tried[0]
+    """Activates these standby records, unless the record set `suffices` without. Of several ranks, the first that does so."""
+    if set(standbys) <= set(activated_standbys(held)) or suffices(held):
+        return held
+    turns = group_by_rank(held, standbys) if held.routing is Routing.SWITCHED else [list(standbys)]
+    tried = [with_weights(held, standby_weights(held, {*turn, *activated_standbys(held)})) for turn in turns]
+    if len(tried) < 2:
+        return tried[0] if tried else held
+    return next(filter(suffices, tried), tried[0])
 
 
 def standby_clusters(fleet: FleetView, application: Application) -> frozenset[ClusterName]:

@@ -20,7 +20,7 @@ from failover.model.zones import DNSName
 from failover.planner.clients.floor import keeps_floor
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.service import service
-from failover.planner.desired.names import Duties, TrafficDuty, desired_values, duties_of
+from failover.planner.desired.names import Duties, TrafficDuty, duties_of
 from failover.planner.desired.routing_weights import desired_record_set, disable_again
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
@@ -31,7 +31,6 @@ from failover.planner.records.record_changes import (
     foreign_record_refusal,
     is_managed,
     is_steered_by_weight,
-    record_set,
     unwritable_refusal,
     values_of,
     with_policy_ttl,
@@ -284,14 +283,12 @@ def _desired_record_set(
     fleet: FleetView, application: Application, name: DNSName, written: RecordSet | None
 ) -> RecordSet | None:
     """Returns the desired record set, starting from the one written last."""
-    key = (name.zone, absolute_name(name.name), name.record_type.value)
-    as_written = replace(fleet, record_sets={} if written is None else {key: written})
+    goal = desired_record_set(fleet, application, name, written, duties_of(fleet, application))
     if written is not None and is_steered_by_weight(name, written):
-        return desired_record_set(as_written, application, name, written, duties_of(fleet, application))
-    values = desired_values(as_written, name, duties_of(fleet, application))
-    if values == values_of(name, written):
+        return goal
+    if values_of(name, goal) == values_of(name, written):
         return written
-    return record_set(name if written is None else replace(name, ttl=written.ttl), values)
+    return goal if written is None else replace(goal, ttl=written.ttl)
 
 
 def _last_written(fleet: FleetView, application: Application, name: DNSName) -> RecordSet | None:
