@@ -29,7 +29,7 @@ from failover.status.of_releases import other_release_conditions
 from failover.status.of_rpos import missed_rpo_conditions
 from failover.status.of_space import store_space_conditions
 from failover.status.of_steps import step_conditions
-from failover.status.of_suspensions import suspension_conditions
+from failover.status.of_suspensions import rise_conditions, suspension_conditions
 from failover.status.of_unlisted import unlisted_workload_conditions
 from failover.status.of_volumes import (
     RESTORE_BLOCKED,
@@ -65,6 +65,7 @@ def conditions_of(status: Status, now: float) -> list[Condition]:
         *blocked_probe_conditions(status),
         *failing_client_conditions(status),
         *suspension_conditions(status),
+        *rise_conditions(status),
         *drill_conditions(status),
         *step_conditions(status, now),
         *of_automation.run_conditions(status, now),

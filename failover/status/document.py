@@ -520,6 +520,14 @@ class PreparationRow(TypedDict):
     ready: int
 
 
+class RiseRow(TypedDict):
+    """`replicas`: those above the baseline."""
+
+    application: str
+    cluster: str
+    replicas: int
+
+
 class RunRow(TypedDict):
     id: str
     run_kind: str
@@ -659,6 +667,7 @@ class Status(TypedDict):
     vantages: list[VantageRow]
     zones: list[ZoneRow]
     preparations: NotRequired[list[PreparationRow]]
+    rises: NotRequired[list[RiseRow]]
     runs: list[RunRow]
     steps: NotRequired[list[StepRow]]
     """The applications' own steps: those of each one's latest move, and those that are pending."""

@@ -41,6 +41,18 @@ def places_by_note(status: Status) -> dict[tuple[str, str], list[SuspendedPlace]
     return found
 
 
+def rise_conditions(status: Status) -> Iterator[Condition]:
+    places: dict[str, list[str]] = {}
+    for row in status.get("rises", ()):
+        places.setdefault(row["application"], []).append(f"{row['replicas']} in {row['cluster']}")
+    for application, added in places.items():
+        sentence = (
+            f"{application} has extra replicas, because requests failed: {join_abbreviated(added, 3)}. "
+            "Automation removes them in steps once none fails."
+        )
+        yield Condition.of("risen", application, sentence=sentence)
+
+
 def suspension_conditions(status: Status) -> Iterator[Condition]:
     for place in suspensions_in(status):
         yield from _pages(status, place)

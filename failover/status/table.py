@@ -214,6 +214,7 @@ TABLE: Mapping[str, ConditionKind] = {
     "moved": ConditionKind(INFO, Rank.MOVED, NOTE, "failback", "{move}"),
     "returned": ConditionKind(INFO, Rank.MOVED, TASK, "failback", "{move} and waits for its failback"),
     "held-down": ConditionKind(INFO, Rank.NONE, NOWHERE, "failback", as_alert=NOWHERE),
+    "risen": ConditionKind(INFO, Rank.NONE, NOTE, "clients-fail", as_alert=NOWHERE),
     # Suspended addresses
     "suspended": ConditionKind(
         WARN,

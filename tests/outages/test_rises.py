@@ -43,9 +43,9 @@ class Fleet:
 
 
 @asynccontextmanager
-async def a_fleet(*faults):
+async def a_fleet(*faults, **traits):
     """No address is suspended, so that only rises change anything."""
-    fleet = {"routing": "latency", "replicas": 8, "headroom": 1.25, "start": 15, "ttl": 5}
+    fleet = {"routing": "latency", "replicas": 8, "headroom": 1.25, "start": 15, "ttl": 5} | traits
     shape = parse_shape("rise", {"fleet": fleet, "faults": faults, "minutes": 60})
     world = OutageWorld(shape, seed=1, pace=PACE, traffic=TrafficOrder.AFTER_CAPACITY)
     await world.start()
@@ -65,12 +65,15 @@ def test_a_surge_gets_replicas_which_go_in_steps_after_it() -> None:
     run_virtual(story())
 
 
-def test_explain_shows_the_count_that_failed(capsys) -> None:
+def test_status_shows_the_rise_and_explain_the_count_that_failed(capsys) -> None:
     async def story() -> None:
         async with a_fleet(SURGE) as fleet:
             await fleet.play_until(100)
             status = fleet.world.leader().status() | {"controller": "acting", "age_s": 0.0}
             explain(status, "shop", render.Format.TABLE)
+            assert (
+                "shop has extra replicas, because requests failed: 8 in south-a1" in fleet.world.status_text()
+            )
 
     run_virtual(story())
     shown = " ".join(capsys.readouterr().out.split())
@@ -96,6 +99,26 @@ def test_a_step_down_that_fails_is_reversed_and_a_new_leader_does_not_repeat_it(
     run_virtual(story())
 
 
+def test_the_last_step_down_is_watched_too() -> None:
+    async def story() -> None:
+        async with a_fleet(SURGE | {"times": 1.5}, replicas=2) as fleet:
+            await fleet.play_until_changes(3)
+            stepped_at = fleet.second
+            await fleet.play_until_changes(4)
+            assert fleet.second - stepped_at < 30
+            assert [south for _, south, _ in fleet.counts] == [2, 4, 3, 2, 3]
+
+    run_virtual(story())
+
+
+def test_applications_that_fail_together_share_the_free_capacity() -> None:
+    async def story() -> None:
+        async with a_fleet(SURGE | {"times": 1.8}, applications=3, room=1.5, collapses=True) as fleet:
+            assert await fleet.play_until(200) == 0
+
+    run_virtual(story())
+
+
 def test_a_fault_of_all_clusters_gets_one_trial_which_is_taken_back() -> None:
     async def story() -> None:
         async with a_fleet({"kind": "dependency", "share": 0.4}) as fleet:
@@ -105,6 +128,14 @@ def test_a_fault_of_all_clusters_gets_one_trial_which_is_taken_back() -> None:
             assert [title.partition(" in ")[0] for title in titles[:2]] == ["rise", "reversed rise"]
 
     run_virtual(story())
+
+
+def test_replicas_that_collapse_for_want_of_pods_keep_their_clients_beside_full_clusters() -> None:
+    fleet = {"routing": "weighted", "clients": [50, 30, 20], "replicas": 10, "headroom": 1.25, "start": 90}
+    fleet |= {"ttl": 300, "collapses": True, "room": 1.5}
+    shape = parse_shape("upgrade", {"fleet": fleet, "faults": [{"kind": "node-upgrade"}], "minutes": 7})
+    score = score_of(shape, run_virtual(play(shape, Options(pace="quick"))), pages_count=False)
+    assert score.lost < score.nothing
 
 
 @pytest.mark.parametrize(

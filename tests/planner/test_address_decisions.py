@@ -18,6 +18,7 @@ from failover.planner.clients.replica_load import LoadSource, ReplicaLoad
 from failover.planner.clients.service import Need
 from failover.planner.fleet_view import published_values
 from failover.planner.records.clients import clients_of
+from failover.planner.suspensions.absence import absence_of
 from failover.planner.suspensions.decision import TimesByCluster, decide_addresses
 from failover.planner.suspensions.leaving import head_start_s
 from failover.planner.suspensions.situation import AddressPlace, AddressSituation
@@ -82,7 +83,7 @@ def fleet(
     weights = {}
     for name, own in fields.items():
         last = own["suspension"] = own.get("suspension") and replace(own["suspension"], cluster=name)
-        own.setdefault("absence", last if last and last.active else None)
+        own.setdefault("absence", absence_of(last, relapses=last.relapses) if last and last.active else None)
         weights[name] = own["absence"].percent if own["absence"] else 100
     shop = application(floor=floor, dns=(replace(dns(clusters=NAMES), weighted=True),))
     addresses = sorted(NAMES, key=address)
@@ -127,10 +128,10 @@ def with_weights_of(situation: AddressSituation, weight: int) -> AddressSituatio
         resting=tuple(replace(one, weight=weight) for one in held.resting),
     )
     own = SuspendedName(key=(ZONE, *held.key), values=((address("north"), 0),), has_weights=True)
-    absence = replace(north.absence, names=(replace(own, percent=north.absence.percent),))
+    last = replace(north.suspension, names=(replace(own, percent=north.absence.percent),))
     return replace(
         situation,
-        places=(replace(north, absence=absence, suspension=absence), *others),
+        places=(replace(north, absence=replace(north.absence, suspension=last), suspension=last), *others),
         outlook=replace(situation.outlook, clients=replace(situation.outlook.clients, names={name: held})),
     )
 
@@ -153,7 +154,17 @@ def measured(percent: int) -> ReplicaLoad:
 def evacuated(fields: Fields) -> Fields:
     """The same absence after an evacuation has taken the suspension over."""
     last = replace(fields["suspension"], reason=AddressReason.MOVED, names=())
-    return fields | {"suspension": replace(last, percent=100), "absence": last}
+    return fields | {
+        "suspension": replace(last, percent=100),
+        "absence": absence_of(last, relapses=last.relapses, is_moved=True),
+    }
+
+
+def back_for(seconds: float) -> Fields:
+    """A cluster that was suspended for 40 s, and has had its clients again for this long."""
+    returned_at = NOW.wall - timedelta(seconds=seconds)
+    last = suspended(DEAD, seconds + 40, percent=100, reason=AddressReason.NEEDED, changed_at=returned_at)
+    return last | {"returned_at": returned_at}
 
 
 SHORT = (4, 4, 4)
@@ -195,6 +206,28 @@ CASES = {
     "clusters that have lost nodes fail either way": (
         fleet(DEAD_OUT, fails(0.7), fails(0.7), ready=(4, 2, 2), placed=dict.fromkeys(NAMES, 2)),
         "still-failing",
+    ),
+    "a cluster answers nobody, while its peer is merely overloaded": (
+        fleet(DEAD_OUT, fails(1), fails(0.2), ready=SHORT),
+        "still-failing",
+    ),
+    "a collapse after the loss of pods, beside full clusters": (
+        fleet(fails(1), ready=(2, 4, 4)),
+        "help-coming",
+    ),
+    "the same beside clusters with room": (fleet(fails(1), ready=(2, 6, 6)), "dead 0"),
+    "all are dead, and one tries a rise": (
+        fleet(fails(1), fails(1) | {"awaits_rise": True}, fails(1), ready=SHORT),
+        "help-coming",
+    ),
+    "a collapse under clients who are returning": (
+        fleet(fails(1, 30), back_for(10), ready=(8, 8, 8)),
+        "help-coming",
+    ),
+    "the same once they should have left": (fleet(fails(1, 130), back_for(100), ready=(8, 8, 8)), "dead 0"),
+    "no stages while the others may be too small": (
+        with_weights_of(fleet(passes(70) | suspended(DEAD, 100, weights=True), ready=SHORT), 100),
+        "recovered 100",
     ),
     "errors with all replicas": (fleet(DEAD_OUT, fails(0.8), fails(0.8)), "still-failing"),
     "collapse after an evacuation": (fleet(evacuated(DEAD_OUT), fails(1), fails(1), ready=SHORT), "undo 100"),

@@ -10,13 +10,13 @@ from failover.health.service.suspension import FOLLOW_S
 from failover.model.ids import ClusterName
 from failover.model.plan import RunKind
 from failover.model.policy import Application, WorkloadRef
-from failover.model.suspensions import AddressReason, Suspension, why_not_adaptive
-from failover.model.values import replace
+from failover.model.suspensions import AddressReason, why_not_adaptive
 from failover.model.verdict import SignalState
 from failover.planner.clients.needs import outlook_of
 from failover.planner.desired.versions import why_other_version
 from failover.planner.fleet_view import FleetView
 from failover.planner.placement.eligibility import cordon_of
+from failover.planner.suspensions.absence import Absence, absence_of
 from failover.planner.suspensions.situation import AddressPlace, AddressSituation
 
 
@@ -84,28 +84,28 @@ def _returned_at(application: Application, cluster: ClusterName, guards: GuardCo
     return max(failbacks, default=None)
 
 
-def _absence(application: Application, cluster: ClusterName, guards: GuardContext) -> Suspension | None:
-    """The standing suspension, or else the automatic move that awaits its failback, in the same form."""
+def _absence(application: Application, cluster: ClusterName, guards: GuardContext) -> Absence | None:
     last = guards.suspensions.get((application.name, cluster))
-    if last is None or not last.active or last.percent == 100:
-        moves = automatic_moves(application.name, cluster, guards)
-        if not moves:
-            return None
-        opened_at = min(move.opened_at for move in moves)
-        if last is None or last.changed_at < opened_at:  # the move has taken no suspension over
-            last = Suspension(
-                application=application.name,
-                cluster=cluster,
-                cause=AddressReason.DEAD,
-                since=opened_at,
-                percent=0,
-                reason=AddressReason.MOVED,
-                changed_at=opened_at,
-                run=moves[0].id,
-                undone_at=last.undone_at if last else None,
-            )
-        last = replace(last, percent=0, changed_at=last.since, names=())
-    return replace(last, relapses=relapses_of(application.name, cluster, guards))
+    if last is not None and last.active and last.percent < 100:
+        return absence_of(last, relapses=relapses_of(application.name, cluster, guards))
+    if not (moves := automatic_moves(application.name, cluster, guards)):
+        return None
+    opened_at, relapses = (
+        min(move.opened_at for move in moves),
+        relapses_of(application.name, cluster, guards),
+    )
+    if last is not None and last.changed_at >= opened_at:
+        return absence_of(last, relapses=relapses, is_moved=True)
+    # The move has taken no suspension over.
+    return Absence(
+        application=application.name,
+        cluster=cluster,
+        cause=AddressReason.DEAD,
+        since=opened_at,
+        changed_at=opened_at,
+        relapses=relapses,
+        undone_at=last.undone_at if last else None,
+    )
 
 
 def pod_start_times(fleet: FleetView, application: Application) -> Iterator[tuple[WorkloadRef, float]]:

@@ -251,9 +251,14 @@ class OverloadWatch:
     ) -> dict[WorkloadRef, PlaceReplicas]:
         step = self._watched_step((application.name, cluster))
         before_step = {row.workload: row.before for row in step.rows} if step else {}
-        replicas = {}
-        for workload, state, most in workloads_that_may_rise(fleet, application, cluster):
-            need = outlook.needs[workload.ref]
+        replicas, rivals = {}, self._rivals(application, cluster)
+        for workload, state, limit in workloads_that_may_rise(fleet, application, cluster):
+            need, places = outlook.needs[workload.ref], capacity.places(cluster, workload, state)
+            most = limit
+            if rivals:
+                # Doubling the first application's replicas must not leave the others without any.
+                fair = state.wanted + ceil(places / (1 + rivals))
+                most = fair if limit is None else min(limit, fair)
             replicas[workload.ref] = PlaceReplicas(
                 asked=max(state.asked, self._context.observed.requested_replicas(cluster, workload.ref) or 0),
                 ready=min(state.ready, state.wanted),
@@ -261,11 +266,21 @@ class OverloadWatch:
                 for_clients=ceil(share * need.demand),
                 for_rate=replicas_for_rate(fleet, application, workload, cluster),
                 most=most,
-                has_room=capacity.places(cluster, workload, state) > 0,
+                has_room=places > 0,
                 is_stuck=cluster in stuck_in(fleet, application, workload),
                 before_step=before_step.get(workload.ref, 0),
             )
         return replicas
+
+    def _rivals(self, application: Application, cluster: ClusterName) -> int:
+        """How many applications that are as important also fail in this cluster, and have had no rise yet."""
+        context = self._context
+        waiting = {name for name, where in self._watched.keys() - context.rises.keys() if where == cluster}
+        return sum(
+            other.name in waiting and other.mode is Mode.AUTO and other.tier <= application.tier
+            for other in context.policy.applications
+            if other is not application
+        )
 
     def _errors(self, place: ApplicationPlace, health: ServiceHealth, rise: Rise | None) -> Errors | None:
         failure = health.failure_for(ServiceReader.RISE)
@@ -316,7 +331,10 @@ class OverloadWatch:
         return Errors(share=tally.share, since_mono=stepped_mono, outlier=True) if fails else None
 
     def _is_claimed(self, application: Application, cluster: ClusterName) -> bool:
-        """Whether a failover waits for capacity for another application, which may run in this cluster."""
+        """Whether a failover waits for capacity for another application, which may run in this cluster.
+
+        One that fails here itself has no target for that reason, and capacity would not help it.
+        """
         waiting = {
             refusal.application
             for refusals in self._context.refusals.values()
@@ -324,7 +342,10 @@ class OverloadWatch:
             if refusal.code == "no-target" and refusal.application != application.name
         }
         return any(
-            other.name in waiting and other.tier <= application.tier and cluster in other.clusters
+            other.name in waiting
+            and other.tier <= application.tier
+            and cluster in other.clusters
+            and not self._context.services.of(other.name, cluster).failures
             for other in self._context.policy.applications
             if waiting
         )

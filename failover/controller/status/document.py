@@ -25,7 +25,12 @@ from failover.controller.status.history_rows import HistoryRows
 from failover.controller.status.not_returned import not_returned
 from failover.controller.status.obstacles import obstacle_rows
 from failover.controller.status.placement import survives_row
-from failover.controller.status.prepared import preparation_rows, starting_standbys, without_prepared
+from failover.controller.status.prepared import (
+    preparation_rows,
+    rise_rows,
+    starting_standbys,
+    without_prepared,
+)
 from failover.controller.status.records import record_row
 from failover.controller.status.run_rows import recent_runs
 from failover.controller.status.service import ServiceRows
@@ -139,6 +144,7 @@ def build_status(
         ],
         "zones": zone_rows(context, recent_runs(runs), now),
         "preparations": preparation_rows(history, moves.prepared, observed),
+        "rises": rise_rows(history, moves.prepared),
         "runs": kept.runs(history, observed, held),
         "schedules": list(jobs),
         "notifiers": list(notifiers),

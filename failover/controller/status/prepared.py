@@ -4,6 +4,8 @@ Pods take time to start, so while the loss of `east` is still unconfirmed, the c
 are reported under the failing region or cluster (the `domain`).
 """
 
+from collections import Counter
+
 from failover.controller.state.observed import ObservedFleet
 from failover.execution.journal.run_history import RunHistory
 from failover.model.baseline_records import Spares
@@ -19,11 +21,25 @@ def preparation_rows(
     rows: dict[str, document.PreparationRow] = {}
     for (cluster, workload), spare in prepared.items():
         plans = [run.plan for run in history.preparations[spare.application]]
+        if all((spare.application, cluster) in plan.risen_places for plan in plans):
+            continue  # they replace no replicas
         domain = str(next((one for one in reversed(plans) if cluster not in one.sources), plans[-1]).domain)
         row = rows.setdefault(domain, {"domain": domain, "replicas": 0, "ready": 0})
         row["replicas"] += spare.replicas
         row["ready"] += max(0, min(world.ready_at(cluster, workload) or 0, spare.after) - spare.before)
     return [rows[domain] for domain in sorted(rows)]
+
+
+def rise_rows(history: RunHistory, prepared: Spares) -> list[document.RiseRow]:
+    added = Counter[tuple[ApplicationName, ClusterName]]()
+    for (cluster, _), spare in prepared.items():
+        if (spare.application, cluster) in history.risen:
+            added[spare.application, cluster] += spare.replicas
+    return [
+        {"application": application, "cluster": cluster, "replicas": replicas}
+        for (application, cluster), replicas in sorted(added.items())
+        if replicas
+    ]
 
 
 def starting_standbys(

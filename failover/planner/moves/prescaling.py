@@ -138,14 +138,16 @@ def end_prescaling(
     names = snapshot.suspected.intersection(name for _, plan in runs for name in plan.changed)
     drilled = all(plan.starts_standby for _, plan in runs)
     scaled_up = {place for _, plan in runs for place in plan.risen_places}
-    scale_downs = [
-        _plan_scale_down(fleet, one, [name for of, name in scaled_up if of == one.name], drilled=drilled)
-        for one in fleet.policy.applications
-        if one.name in names and (not only or one.name in only)
-    ]
-    parts = [split_large_steps(fleet, with_claims_kept(fleet, part)) for part in scale_downs]
+    parts, stepping = list[ApplicationSteps](), list[ApplicationSteps]()
+    for application in fleet.policy.applications:
+        if application.name not in names or (only and application.name not in only):
+            continue
+        risen = [cluster for name, cluster in scaled_up if name == application.name]
+        part, leaves_some = _plan_scale_down(fleet, application, risen, drilled=drilled)
+        parts.append(split_large_steps(fleet, with_claims_kept(fleet, part)))
+        if leaves_some and parts[-1].plan.left_out is None:
+            stepping.append(parts[-1])
     # A step down leaves the pre-scaling in force, so it cannot share a run with applications whose pre-scaling ends.
-    stepping = [part for part in parts if _steps_down(part.plan)]
     parts = stepping or parts
     applications, steps = (
         tuple(part.plan for part in parts),
@@ -176,8 +178,8 @@ def end_prescaling(
 
 def _plan_scale_down(
     fleet: FleetView, application: Application, scaled_up: Collection[ClusterName], *, drilled: bool
-) -> ApplicationSteps:
-    """`scaled_up`: the clusters that got replicas because they failed under their load."""
+) -> tuple[ApplicationSteps, bool]:
+    """The removal, and whether later steps have more to remove. `scaled_up`: the clusters that had a rise."""
     build, published = Builder(application=application.name), published_in(fleet, application)
     targets = shrink_targets(
         fleet, application, grow_targets(fleet, application, FleetCapacity(fleet)), published, published
@@ -211,7 +213,9 @@ def _plan_scale_down(
         if change.shrinks
         for step in shrink_steps(build, change, (), f"removes replicas that were pre-scaled for {cause}")
     )
-    rows = rows_with_rule(fleet, targets, unfinished, RiseRule.STEP_DOWN)
+    # The last step is watched like the others, because it returns to the count that once failed.
+    watched = {(step.cluster, step.workload) for step in steps if step.cluster in published & set(scaled_up)}
+    rows = rows_with_rule(fleet, targets, unfinished | watched, RiseRule.STEP_DOWN)
     demand, capacity = capacity_of(fleet, application, targets)
     refusal = _unreachable_refusal(application.name, unreachable) if unreachable else None
     refusal = refusal or _refuse_if_still_loaded(fleet, application, scaled_up)
@@ -227,11 +231,7 @@ def _plan_scale_down(
         capacity_after=capacity,
     )
     plan, kept_steps = keep_webhook_replicas(fleet.residents, plan, () if refusal else steps)
-    return ApplicationSteps(plan=plan, steps=kept_steps)
-
-
-def _steps_down(part: ApplicationPlan) -> bool:
-    return part.left_out is None and any(row.rule == RiseRule.STEP_DOWN for row in part.placements)
+    return ApplicationSteps(plan=plan, steps=kept_steps), bool(unfinished)
 
 
 def _limit_to_one_step(

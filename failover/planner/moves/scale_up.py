@@ -40,7 +40,7 @@ REASONS = {
     REDIRECTED: "the DNS provider's health checks send this cluster more clients",
     RiseRule.RISE: "requests fail in this cluster, which may have too few replicas",
     RiseRule.TAKEN_BACK: "takes back the replicas that were added while requests failed",
-    RiseRule.STEP_DOWN: "removes some of the replicas that were added while requests failed; the rest follow if none fails",
+    RiseRule.STEP_DOWN: "removes replicas that were added while requests failed; they return if requests fail again",
 }
 """By the `rule` of a placement row."""
 WATCH_S = 120.0

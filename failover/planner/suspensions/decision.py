@@ -47,7 +47,7 @@ def _decide_place(
         return undo
     may_leave = situation.adaptive and place.clients and place.failing
     # After an evacuation, a failback carries out the return.
-    if absence is None or not absence.active:
+    if absence is None or absence.suspension is None:
         return decide_leaving(situation, place, times, leaving) if may_leave else None
     decision = decide_return(situation, place, absence)
     if may_leave and absence.percent and place.finding and isinstance(decision, SuspensionWait):

@@ -6,7 +6,7 @@ from math import inf
 
 from failover.model.ids import ClusterName
 from failover.model.suspension_waits import SuspensionWait, SuspensionWaitCause
-from failover.model.suspensions import RELAPSE_WINDOW_S, AddressOrder, AddressReason
+from failover.model.suspensions import RELAPSE_WINDOW_S, AddressOrder, AddressReason, Suspension
 from failover.model.values import replace, value_type
 from failover.planner.clients.estimate import estimate
 from failover.planner.clients.floor import keeps_floor
@@ -28,6 +28,7 @@ SURGE_MAX = 3
 """A failing cluster's clients are taken to send at most this multiple of their usual requests."""
 QUICK_START_S = 10.0
 """The clients of a dead address do not wait for pods that start within this time."""
+RISE_FIRST = "it gets more replicas first: if it fails under its load, so would the other clusters"
 
 
 @value_type
@@ -65,6 +66,9 @@ def decide_leaving(
             cause=SuspensionWaitCause.UNDONE,
             sentence="its suspension was undone, because clients then failed in the other clusters",
         )
+    going = {place.cluster, *leaving}
+    if help_coming := _describe_coming_help(situation, place, times, going):
+        return SuspensionWait(cause=SuspensionWaitCause.HELP_COMING, sentence=help_coming)
     none_is_better = all(CLEARLY_TIMES * other.failing >= place.failing for other in staying)
     if none_is_better or (
         finding and not finding.dead and CLEARLY_TIMES * failing_share(staying) >= place.failing
@@ -78,9 +82,6 @@ def decide_leaving(
             cause=SuspensionWaitCause.COMPARING,
             sentence="the checks have not shown that it is dead, or worse than the other clusters",
         )
-    going = {place.cluster, *leaving}
-    if help_coming := _describe_coming_help(situation, place, times, going, dead=finding.dead):
-        return SuspensionWait(cause=SuspensionWaitCause.HELP_COMING, sentence=help_coming)
     # Collapsed replicas recover only without their clients, so they get that relief as soon as others can give it.
     gets_relief = finding.dead and _others_carry(situation, going, surge=1.0, load=AFTER_OVERLOAD)
     if _may_be_overloaded(situation, place, times) and not gets_relief:
@@ -88,11 +89,11 @@ def decide_leaving(
             cause=SuspensionWaitCause.OVERLOADED,
             sentence="it has taken over another cluster's clients, and may merely be overloaded",
         )
-    if place.awaits_rise and not _may_leave_before_rise(situation, place, going, dead=finding.dead):
-        return SuspensionWait(
-            cause=SuspensionWaitCause.OVERLOADED,
-            sentence="it gets more replicas first: if it fails under its load, so would the other clusters",
-        )
+    # Nothing measures the load of a dead endpoint, and most of those have crashed.
+    if place.awaits_rise and not (
+        finding.dead or _others_carry(situation, going, surge=_surge_of(situation, place))
+    ):
+        return SuspensionWait(cause=SuspensionWaitCause.OVERLOADED, sentence=RISE_FIRST)
     wait_s = head_start_s(situation, going, dead=finding.dead)
     until = times.found_mono + (wait_s if finding.dead else max(wait_s, _patience_s(situation, going)))
     if until > situation.now.mono:
@@ -121,44 +122,53 @@ def _was_undone(situation: AddressSituation, place: AddressPlace) -> bool:
 
 
 def _describe_coming_help(
-    situation: AddressSituation,
-    place: AddressPlace,
-    times: FailureTimes,
-    leaving: Collection[ClusterName],
-    *,
-    dead: bool,
+    situation: AddressSituation, place: AddressPlace, times: FailureTimes, leaving: Collection[ClusterName]
 ) -> str:
-    """Why replicas that seem to have collapsed will soon recover where they are; "" if nothing is under way.
+    """Why replicas that seem overloaded will soon recover where they are; "" if nothing is under way.
 
-    Their clients would only carry the collapse to the next cluster.
+    Their clients would only carry the overload to the next cluster.
     """
-    if not dead or place.was_lost:
+    if place.was_lost:
         return ""
+    if place.awaits_rise and situation.load_is_high:
+        return RISE_FIRST
+    if place.finding is None or not place.finding.dead:
+        return ""
+    # A cluster without clients, such as a standby, might do better.
+    if all(other.clients and other.failing for other in situation.places):
+        is_tried = any(other.awaits_rise for other in situation.places)
+        return "every cluster fails, and more replicas are being tried" if is_tried else ""
     for other in situation.others(place):
-        move, returned_at = other.suspension, other.returned_at
-        if move is None or returned_at is None or not situation.began_to_fail_after(place, move):
-            continue
-        fails_for_s = situation.now.mono - (place.health.since_mono or situation.now.mono)
-        failed_first = situation.seconds_since(returned_at) < fails_for_s
-        if failed_first and situation.seconds_since(returned_at) < situation.ttl_s + RECOVERY_S:
+        if _is_relieved_by(situation, place, other):
             return f"it may merely be overloaded, and the clients of {other.cluster} are returning there"
     rise_is_near = place.awaits_rise or situation.now.mono - times.found_mono < SCALING_S
     has_lost_pods = not situation.outlook.has_extra_clients(place.cluster) and _has_collapsed(
         situation, [place.cluster]
     )
-    if rise_is_near and has_lost_pods:
-        outlook = situation.outlook.cautious
-        placed = {
-            (cluster, ref): max(ready, outlook.needs[ref].placed.get(cluster, 0))
-            for (cluster, ref), ready in outlook.ready.items()
-            if ref in outlook.needs
-        }
-        afterwards = outlook.with_shares(outlook.without(leaving), placed).clusters
-        if any(cluster.overloaded for cluster in afterwards.values()):
-            return (
-                "it has too few ready replicas and gets more; the other clusters have too few for its clients"
-            )
+    if rise_is_near and has_lost_pods and not _others_will_carry(situation, leaving):
+        return "it has too few ready replicas and gets more; the other clusters have too few for its clients"
     return ""
+
+
+def _is_relieved_by(situation: AddressSituation, place: AddressPlace, other: AddressPlace) -> bool:
+    """Whether the place began to fail under the other's clients, and those are still on their way back."""
+    move, returned_at = other.suspension, other.returned_at
+    if move is None or returned_at is None or not situation.began_to_fail_after(place, move):
+        return False
+    fails_for_s = situation.now.mono - (place.health.since_mono or situation.now.mono)
+    return situation.seconds_since(returned_at) < min(fails_for_s, situation.ttl_s + RECOVERY_S)
+
+
+def _others_will_carry(situation: AddressSituation, leaving: Collection[ClusterName]) -> bool:
+    """Whether the other clusters carry all clients once their pods that have a node are ready."""
+    outlook = situation.outlook.cautious
+    placed = {
+        (cluster, ref): max(ready, outlook.needs[ref].placed.get(cluster, 0))
+        for (cluster, ref), ready in outlook.ready.items()
+        if ref in outlook.needs
+    }
+    afterwards = outlook.with_shares(outlook.without(leaving), placed).clusters
+    return not any(cluster.overloaded for cluster in afterwards.values())
 
 
 def _has_collapsed(situation: AddressSituation, dead: Collection[ClusterName]) -> bool:
@@ -179,21 +189,12 @@ def _may_be_overloaded(situation: AddressSituation, place: AddressPlace, times: 
         move = other.absence or other.suspension
         if other is place or move is None:
             continue
-        had_returned = move.reason is AddressReason.RECOVERED and move.changed_at <= began
+        has_recovered = isinstance(move, Suspension) and move.reason is AddressReason.RECOVERED
+        had_returned = has_recovered and move.changed_at <= began
         is_watched = not had_returned and situation.seconds_since(move.since) < situation.watch_s
         if is_watched and situation.began_to_fail_after(place, move):
             return True
     return False
-
-
-def _may_leave_before_rise(
-    situation: AddressSituation, place: AddressPlace, leaving: Collection[ClusterName], *, dead: bool
-) -> bool:
-    """Whether the clients can move although the cause of their errors may be their own number."""
-    if situation.load_is_high:
-        return False
-    # Nothing measures the load of a dead endpoint, and most of those have crashed.
-    return dead or _others_carry(situation, leaving, surge=_surge_of(situation, place))
 
 
 def _surge_of(situation: AddressSituation, place: AddressPlace) -> float:

@@ -12,12 +12,13 @@ An undo is the exception: it returns even a dead address, once, if its clients w
 from fractions import Fraction
 
 from failover.model.suspension_waits import SuspensionWait, SuspensionWaitCause
-from failover.model.suspensions import RELAPSE_WINDOW_S, AddressOrder, AddressReason, Suspension
+from failover.model.suspensions import RELAPSE_WINDOW_S, AddressOrder, AddressReason
 from failover.model.time import exponential_backoff_s
 from failover.model.values import replace
 from failover.planner.clients.outlook import describe_shortage
 from failover.planner.clients.served_shares import CLEARLY_WORSE
 from failover.planner.records.suspended_values import real_percents
+from failover.planner.suspensions.absence import Absence
 from failover.planner.suspensions.situation import (
     CLEARLY_TIMES,
     AddressPlace,
@@ -40,7 +41,7 @@ def proving_s(relapses: int) -> float:
 
 
 def decide_return(
-    situation: AddressSituation, place: AddressPlace, absence: Suspension
+    situation: AddressSituation, place: AddressPlace, absence: Absence
 ) -> AddressOrder | SuspensionWait:
     if place.cordoned:
         return SuspensionWait(cause=SuspensionWaitCause.REFUSED, sentence="the cluster is cordoned")
@@ -77,12 +78,12 @@ def is_staying_risky(situation: AddressSituation) -> bool:
     )
 
 
-def _next_percent(situation: AddressSituation, absence: Suspension) -> int:
+def _next_percent(situation: AddressSituation, absence: Absence) -> int:
     """The next stage that the weights can express, as the percentage that it really gives. Its check and its texts use that."""
-    if not (absence.has_weights and situation.adaptive) or is_staying_risky(situation):
+    if not (absence.weighted_names and situation.adaptive) or is_staying_risky(situation):
         return 100
     record_sets = {(name.zone, *held.key): held for name, held in situation.outlook.clients.names.items()}
-    weighted = [name for name in absence.names if name.has_weights and name.key in record_sets]
+    weighted = [name for name in absence.weighted_names if name.key in record_sets]
     for stage in RETURN_STAGES:
         percents = (real for name in weighted for real in real_percents(record_sets[name.key], name, stage))
         if (percent := max(percents, default=stage)) > absence.percent:
@@ -90,7 +91,7 @@ def _next_percent(situation: AddressSituation, absence: Suspension) -> int:
     return 100
 
 
-def _proof(situation: AddressSituation, place: AddressPlace, absence: Suspension) -> tuple[float, float]:
+def _proof(situation: AddressSituation, place: AddressPlace, absence: Absence) -> tuple[float, float]:
     """For how long the checks must pass, and until when. Passes from before the latest change prove nothing."""
     now = situation.now.mono
     if not situation.adaptive:
@@ -105,7 +106,7 @@ def _why_too_small(situation: AddressSituation, place: AddressPlace, percent: in
     returning = {place.cluster: percent}
     for other in situation.places:
         absence = other.absence
-        if other is place or absence is None or not absence.active or other.cordoned or other.failing:
+        if other is place or absence is None or absence.suspension is None or other.cordoned or other.failing:
             continue
         if _proof(situation, other, absence)[1] <= situation.now.mono:
             returning[other.cluster] = _next_percent(situation, absence)
@@ -118,7 +119,7 @@ def _why_too_small(situation: AddressSituation, place: AddressPlace, percent: in
     return f"{describe_shortage(place.cluster, own)}; scale it up there" if is_worse else ""
 
 
-def _is_needed(situation: AddressSituation, place: AddressPlace, absence: Suspension) -> bool:
+def _is_needed(situation: AddressSituation, place: AddressPlace, absence: Absence) -> bool:
     """Whether clients were measured to fail where they are, and would clearly do better here.
 
     The returning clients must fail a third less often. Where nearly all fail, it is enough that twice as many are served.
@@ -140,7 +141,7 @@ def _is_needed(situation: AddressSituation, place: AddressPlace, absence: Suspen
     return gain > float(shares.get(place.cluster, 0)) * clear_gain
 
 
-def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Suspension) -> AddressOrder | None:
+def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Absence) -> AddressOrder | None:
     """Takes a move back if the failures that it has caused outnumber those that it avoids.
 
     It has caused those of overloaded clusters. After the move of an outlier, it has also caused errors that began in all the
@@ -149,7 +150,7 @@ def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Suspe
     was_undone = (
         absence.undone_at is not None and situation.seconds_since(absence.undone_at) < RELAPSE_WINDOW_S
     )
-    if was_undone or place.clients or not absence.settled or place.cordoned or not situation.adaptive:
+    if was_undone or place.clients or not absence.is_settled or place.cordoned or not situation.adaptive:
         return None
     others = situation.others(place)
     caused = [
@@ -178,11 +179,11 @@ def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Suspe
     sentence = f"{failing_share(caused):.0%} of the requests now fail in {names}, against {before:.0%} of all before the move"
     if absence.cause is AddressReason.DEAD and place.answers and not place.finding:
         # It has recovered, so this is a return that needs nobody's attention.
-        return _order(absence, AddressReason.NEEDED, sentence) if absence.active else None
+        return _order(absence, AddressReason.NEEDED, sentence) if absence.suspension else None
     return _order(absence, AddressReason.UNDO, sentence)
 
 
-def _order(absence: Suspension, reason: AddressReason, sentence: str, percent: int = 100) -> AddressOrder:
+def _order(absence: Absence, reason: AddressReason, sentence: str, percent: int = 100) -> AddressOrder:
     return AddressOrder(
         application=absence.application,
         cluster=absence.cluster,

@@ -11,6 +11,7 @@ from failover.model.suspensions import Suspension
 from failover.model.time import Now
 from failover.model.values import value_type
 from failover.planner.clients.outlook import Outlook
+from failover.planner.suspensions.absence import Absence
 
 MEASURING_S = 90.0
 """Checks and Prometheus need up to this long to measure a partial failure."""
@@ -35,8 +36,8 @@ class AddressPlace:
     """How it differs from the desired version."""
     suspension: Suspension | None = None
     """The latest one, which may have ended."""
-    absence: Suspension | None = None
-    """Set while automation keeps the address out, or at less than its weight. An evacuation is described like a suspension."""
+    absence: Absence | None = None
+    """Set while automation keeps the address out, or at less than its weight."""
     was_lost: bool = False
     """The whole cluster has lately failed its probe, and its API server was not seen to be up. No overload does that."""
     awaits_rise: bool = False
@@ -82,7 +83,7 @@ class AddressSituation:
     def seconds_since(self, moment: datetime) -> float:
         return (self.now.wall - moment).total_seconds()
 
-    def began_to_fail_after(self, place: AddressPlace, move: Suspension) -> bool:
+    def began_to_fail_after(self, place: AddressPlace, move: Absence | Suspension) -> bool:
         """Whether the place began to fail within `watch_s` after that move."""
         if not place.failing or place.cluster in self.outlook.own_faults:
             return False
