@@ -111,6 +111,8 @@ class TrueState(PolicyState):
         self._down_since: dict[tuple[str, str], float] = {}
         self.deleted: set[tuple[str, WorkloadRef]] = set()
         """Workloads that a person deleted, by cluster. Their replicas are not part of demand."""
+        self.without_pods_at: dict[tuple[str, WorkloadRef], float] = {}
+        """When each deleted workload was last seen without a ready replica."""
         self.heartbeats_received: dict[tuple[str, str], deque[float]] = defaultdict(lambda: deque(maxlen=4))
         """By controller and cluster: times of the latest heartbeats received."""
         self.lost_runs: set[str] = set()
@@ -316,6 +318,7 @@ class TrueState(PolicyState):
         """Record outages that began or ended, and announce those of whole clusters."""
         if self.database is not None:
             self.database.sync_with_fleet()
+        self.without_pods_at |= {place: self.mono for place in self.deleted if not self.ready(*place)}
         for (name, application), before in list(self._was_serving.items()):
             serving = self.serves(name, application)
             if serving == before:

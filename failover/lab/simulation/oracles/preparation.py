@@ -92,7 +92,8 @@ class OnSuspicionOnlyAdds(Oracle):
         is_suspended = bool(orders) and not orders[-1].percent
         failed = world.was_failing_within(step.cluster, step.application, MEASURED_S + DECISION_DELAY_S)
         # The probes of a deleted workload's cluster may pass, but its clients have failed.
-        failed |= (step.cluster, step.workload) in world.deleted
+        empty_at = world.without_pods_at.get((step.cluster, step.workload), float("-inf"))
+        failed |= world.mono - empty_at <= MEASURED_S + DECISION_DELAY_S
         is_auto = world.full_policy.application(step.application).mode is Mode.AUTO
         return is_auto and (failed or is_suspended or bool(world.blind_vantages(step.cluster)))
 
