@@ -111,14 +111,6 @@ def test_the_last_step_down_is_watched_too() -> None:
     run_virtual(story())
 
 
-def test_applications_that_fail_together_share_the_free_capacity() -> None:
-    async def story() -> None:
-        async with a_fleet(SURGE | {"times": 1.8}, applications=3, room=1.5, collapses=True) as fleet:
-            assert await fleet.play_until(200) == 0
-
-    run_virtual(story())
-
-
 def test_a_fault_of_all_clusters_gets_one_trial_which_is_taken_back() -> None:
     async def story() -> None:
         async with a_fleet({"kind": "dependency", "share": 0.4}) as fleet:

@@ -251,14 +251,9 @@ class OverloadWatch:
     ) -> dict[WorkloadRef, PlaceReplicas]:
         step = self._watched_step((application.name, cluster))
         before_step = {row.workload: row.before for row in step.rows} if step else {}
-        replicas, rivals = {}, self._rivals(application, cluster)
-        for workload, state, limit in workloads_that_may_rise(fleet, application, cluster):
-            need, places = outlook.needs[workload.ref], capacity.places(cluster, workload, state)
-            most = limit
-            if rivals:
-                # Doubling the first application's replicas must not leave the others without any.
-                fair = state.wanted + ceil(places / (1 + rivals))
-                most = fair if limit is None else min(limit, fair)
+        replicas = {}
+        for workload, state, most in workloads_that_may_rise(fleet, application, cluster):
+            need = outlook.needs[workload.ref]
             replicas[workload.ref] = PlaceReplicas(
                 asked=max(state.asked, self._context.observed.requested_replicas(cluster, workload.ref) or 0),
                 ready=min(state.ready, state.wanted),
@@ -266,21 +261,11 @@ class OverloadWatch:
                 for_clients=ceil(share * need.demand),
                 for_rate=replicas_for_rate(fleet, application, workload, cluster),
                 most=most,
-                has_room=places > 0,
+                has_room=capacity.places(cluster, workload, state) > 0,
                 is_stuck=cluster in stuck_in(fleet, application, workload),
                 before_step=before_step.get(workload.ref, 0),
             )
         return replicas
-
-    def _rivals(self, application: Application, cluster: ClusterName) -> int:
-        """How many applications that are as important also fail in this cluster, and have had no rise yet."""
-        context = self._context
-        waiting = {name for name, where in self._watched.keys() - context.rises.keys() if where == cluster}
-        return sum(
-            other.name in waiting and other.mode is Mode.AUTO and other.tier <= application.tier
-            for other in context.policy.applications
-            if other is not application
-        )
 
     def _errors(self, place: ApplicationPlace, health: ServiceHealth, rise: Rise | None) -> Errors | None:
         failure = health.failure_for(ServiceReader.RISE)
