@@ -114,3 +114,14 @@ def test_a_persons_decision_stands_although_clients_fail(at: int, command: dict[
             await play.holds(lambda: play.in_dns == SURVIVORS and play.lost[-1], until=130)
 
     run_virtual(story())
+
+
+def test_a_failback_in_stages_gives_way_once_clients_fail_in_the_other_clusters() -> None:
+    async def story() -> None:
+        errors = {"kind": "dependency", "in": sorted(SURVIVORS), "share": 0.5, "from": 150}
+        async with OutageStory(outage(60), errors, fleet={"routing": "weighted", "ttl": 300}) as play:
+            await play.until(lambda: play.at == 150, by=150)
+            assert 0 < play.world.answer()["west"] < 0.1, "the first stage lasts for the TTL"
+            await play.until(lambda: play.world.answer()["west"] > 0.3, by=200)
+
+    run_virtual(story())

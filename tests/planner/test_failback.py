@@ -15,6 +15,7 @@ from failover.model.records import RecordType
 from failover.model.replicas import ReplicaMode
 from failover.model.scheduling import QuotaAllowance, Scheduling
 from failover.model.steps import ChangeRecordsStep, Phase, ScaleStep, WaitStep
+from failover.model.traffic import StatedLoad
 from failover.model.verdict import VerdictKind
 from failover.model.zones import Publish
 from failover.planner.steps.builder import with_dependencies
@@ -413,3 +414,21 @@ def test_a_failback_speaks_of_replacement_replicas_only_if_there_are_some() -> N
     assert speaks_of_replacements(evacuated())
     in_each_cluster = application(workloads=(workload(replicas=ReplicaMode.EACH),))
     assert not speaks_of_replacements(evacuated(World(applications=[in_each_cluster])))
+
+
+@pytest.mark.parametrize(("utilisation", "published"), [(0.5, [3, 4]), (0.9, [4])])
+def test_no_stage_gives_a_returning_cluster_more_clients_than_it_carries(utilisation, published) -> None:
+    """Alone, the first of two returning clusters gets a third of the clients instead of a quarter."""
+    names = ("east", "north", "south", "west")
+    shop = application(
+        workloads=(workload(clusters=placed(*names)),),
+        dns=(dns(clusters=names),),
+        load=StatedLoad(utilisation=utilisation),
+    )
+    world = World(applications=[shop], entries=[entry(name) for name in names])
+    world.record_sets = [records(*map(address, names))]
+    world.judge("south", VerdictKind.HEALTHY).hold("south", state(ref(), 6))
+    world.finished(world.plan(RunKind.DRAIN, "south", "west", by_person=True))
+    made = world.plan(RunKind.FAILBACK, "south", "west", by_person=True)
+    stages = [step for step in made.steps if isinstance(step, ChangeRecordsStep)]
+    assert [len(step.changes[0].after.values) for step in stages] == published

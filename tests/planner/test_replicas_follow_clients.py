@@ -113,3 +113,10 @@ def test_a_sync_waits_for_starting_replicas_before_it_sends_clients_to_them() ->
     assert isinstance(wait, WaitReadyStep)
     assert isinstance(change, ChangeRecordsStep)
     assert wait.id in change.needs
+
+
+def test_a_delisted_cluster_keeps_its_clients_while_the_others_have_never_carried_them() -> None:
+    stage = Shop([App((Part("web", 12),), floor=50)], room=dict.fromkeys(THREE, 5)).start()
+    stage.listed = (EAST, NORTH)
+    stage.sync()
+    assert stage.published["shop"] == set(THREE)

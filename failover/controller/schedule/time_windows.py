@@ -66,8 +66,7 @@ class Windows:
         """Apply windows that are in force and not applied yet. Raises StoreError."""
         context = self._context
         now = context.now()
-        # A new leader may not have read the clusters' copies of the baseline yet, and would take a surplus for it.
-        if now.mono - self._checked < CHECK_EVERY_S or context.judgement.warm_up:
+        if now.mono - self._checked < CHECK_EVERY_S:
             return
         self._checked = now.mono
         if self._applied is None:
@@ -78,7 +77,10 @@ class Windows:
         self._tried = {
             name: at for name, at in self._tried.items() if name in names or now.mono - at < RETRY_S
         }
-        if (following := self._next_to_apply(due, now.mono)) is not None:
+        if context.judgement.warm_up:
+            # A new leader may not have read the clusters' copies of the baseline yet, and would take a surplus for it.
+            self._waiting = dict.fromkeys(names, "the controller is warming up") | self._waiting
+        elif (following := self._next_to_apply(due, now.mono)) is not None:
             self._tried[following.name] = now.mono
             await self._apply(following)
 

@@ -88,7 +88,9 @@ def notes_of(
     """Yields notes on defaults, on empty clusters, and on clusters that will run only part of the application."""
     yield from dict.fromkeys(note for item in divisions for note in item.notes)
     yield from (
-        f"desired replicas of {item.workload.ref}: {item.meaning}" for item in divisions if item.waits_for
+        f"desired replicas of {item.workload.ref}: {item.meaning}"
+        for item in divisions
+        if item.waits_for or item.risen
     )
     if drained := sorted(empty_drained_clusters(fleet, application)):
         yield (
