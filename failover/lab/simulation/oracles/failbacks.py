@@ -8,14 +8,17 @@ registered in `PEOPLE`, in `people.py`. `home` and the plan's `sources` refer to
 from failover.lab.fakes.routed_name import RoutedName
 from failover.lab.simulation import trace
 from failover.lab.simulation.fleet import BOOKS, MAIN_WORKLOADS, STANDBY, ZONE
+from failover.lab.simulation.judge.truth import shares_by_cluster
 from failover.lab.simulation.manifest_folder import SHOP
 from failover.lab.simulation.team_steps import PROMOTE
 from failover.lab.simulation.world import SimulatedWorld
 from failover.model.drills import DRILL_PREFIX
+from failover.model.ids import ApplicationName
 from failover.model.journal import RunClosed, RunOpened
 from failover.model.plan import RunKind
 from failover.model.records import RecordSet
 from failover.model.steps import ScaleStep
+from failover.model.suspensions import AddressReason
 
 from .adaptive import MEASURED_S, RETURN_S, returns_for_need
 from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun
@@ -128,7 +131,11 @@ class HomeInStages(Oracle):
             name, before = item.after.name, set(item.before.values if item.before else ())
             home = {value for value in item.after.values if self.world.cluster_at(value) in run.plan.sources}
             first = bool(before - home) and not self.published_at_home.get((run.id, name))
+            application = str(event.change.application)
             first = first and not returns_for_need(self.world, run)
+            first = first and not (
+                run.adapts and self._is_busier_than_usual(application, seen or item.before)
+            )
             # After a promotion, no client may stay with the old primary.
             first = first and not (
                 self.world.steps and PROMOTE in self.world.steps.definitions and SHOP in name
@@ -136,9 +143,31 @@ class HomeInStages(Oracle):
             if seen is not None and seen.steered:
                 self._check_routing_records(event, run, seen, home, first=first)
             elif home - before:
-                if first:
+                if first and not self._may_overload(application, home - before, others=len(before)):
                     self._check_first_addresses(event, run, name, home - before)
                 self._check_stage(event, run, name, home - before)
+
+    def _is_busier_than_usual(self, application: str, before: RecordSet | None) -> bool:
+        """Whether a cluster in DNS has more clients for each replica than usual. Automation then returns them at once."""
+        world, ref = self.world, MAIN_WORKLOADS[application]
+        shares = shares_by_cluster(world, before) if before and before.answered else {}
+        clusters = world.clusters.keys() & shares.keys()
+        return any(world.ready(cluster, ref) < shares[cluster] * world.demand(ref) for cluster in clusters)
+
+    def _may_overload(self, application: str, added: set[str], *, others: int) -> bool:
+        """Whether one address alone would give its replicas more clients than usual, and something says that they are busy."""
+        world, ref = self.world, MAIN_WORKLOADS[application]
+        clusters = filter(None, map(world.cluster_at, added))
+        gets_more = any(world.ready(cluster, ref) * (others + 1) < world.demand(ref) for cluster in clusters)
+        plans = [run.plan for run in self.runs.by_id.values()]
+        has_risen = any(name == application for plan in plans for name, _ in plan.risen_places)
+        was_undone = any(
+            change.order.reason is AddressReason.UNDO
+            for plan in plans
+            for change in plan.addresses.get(ApplicationName(application), ())
+        )
+        is_stated = world.full_policy.application(ApplicationName(application)).load.utilisation is not None
+        return gets_more and (is_stated or has_risen or was_undone)
 
     def _check_routing_records(
         self, event: trace.Applied, run: TrackedRun, seen: RecordSet, home: set[str], *, first: bool
