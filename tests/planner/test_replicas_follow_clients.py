@@ -22,11 +22,13 @@ class Shop(Stage):
 
     listed: tuple[ClusterName, ...] = THREE
     publish: Publish = Publish.ALL
+    floor: int | None = None
 
     @property
     def policy(self) -> Policy:
         whole = super().policy
         (shop,) = whole.applications
+        shop = replace(shop, floor=self.floor or shop.floor)
         return replace(
             whole,
             applications=(
@@ -116,7 +118,7 @@ def test_a_sync_waits_for_starting_replicas_before_it_sends_clients_to_them() ->
 
 
 def test_a_delisted_cluster_keeps_its_clients_while_the_others_have_never_carried_them() -> None:
-    stage = Shop([App((Part("web", 12),), floor=50)], room=dict.fromkeys(THREE, 5)).start()
-    stage.listed = (EAST, NORTH)
+    stage = shop(EAST, NORTH, room=5)
+    stage.floor = 50
     stage.sync()
     assert stage.published["shop"] == set(THREE)
