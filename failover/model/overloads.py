@@ -10,6 +10,8 @@ from failover.model.values import value_type
 
 REMEMBERED = timedelta(days=3)
 """Long enough for a daily peak to come again, also after a weekend."""
+WATCH_S = 120.0
+"""The time between two steps down: enough to measure the errors that the first has caused."""
 
 WorkloadPlace = tuple[ApplicationName, ClusterName, WorkloadRef]
 

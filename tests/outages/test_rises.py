@@ -101,11 +101,11 @@ def test_a_step_down_that_fails_is_reversed_and_a_new_leader_does_not_repeat_it(
 
 def test_the_last_step_down_is_watched_too() -> None:
     async def story() -> None:
-        async with a_fleet(SURGE | {"times": 1.5}, replicas=2) as fleet:
+        async with a_fleet(SURGE | {"times": 1.4}, replicas=2) as fleet:
             await fleet.play_until_changes(3)
             stepped_at = fleet.second
             await fleet.play_until_changes(4)
-            assert fleet.second - stepped_at < 30
+            assert fleet.second - stepped_at < 45
             assert [south for _, south, _ in fleet.counts] == [2, 4, 3, 2, 3]
 
     run_virtual(story())

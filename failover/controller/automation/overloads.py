@@ -28,7 +28,7 @@ from failover.model.verdict import VerdictKind
 from failover.planner.clients.needs import outlook_of
 from failover.planner.clients.outlook import Outlook
 from failover.planner.fleet_view import FleetView
-from failover.planner.moves.scale_up import WATCH_S, replicas_for_rate, workloads_that_may_rise
+from failover.planner.moves.scale_up import replicas_for_rate, workloads_that_may_rise
 from failover.planner.moves.stuck import stuck_in
 from failover.planner.overload.judging import judge_rise, settling_s
 from failover.planner.overload.rising import RiseDecision, decide_rises
@@ -121,7 +121,7 @@ class OverloadWatch:
             for place, rise in rises.items()
             if rise.outcome not in (RiseOutcome.HELPED, RiseOutcome.NEEDLESS)
         }
-        places |= {place for place in history.rises if self._watched_step(place)}
+        places |= history.stepped_down(context.now().wall).keys()
         lost = {
             verdict.subject.cluster
             for verdict in context.judgement.verdicts
@@ -146,8 +146,7 @@ class OverloadWatch:
         )
 
     def _watched_step(self, place: ApplicationPlace) -> RiseEntry | None:
-        step = self._context.history.rises.get(place, {}).get(RiseRule.STEP_DOWN)
-        return step if self._context.now().mono - self._mono_of(step) < 2 * WATCH_S else None
+        return self._context.history.stepped_down(self._context.now().wall).get(place)
 
     def _mono_of(self, entry: RiseEntry | None) -> float:
         now = self._context.now()

@@ -22,14 +22,14 @@ from failover.execution.runs.reservations import only_rolls_out
 from failover.model.checks import RECENT_FAILURE_S
 from failover.model.ids import ApplicationName, ClusterName, RunId
 from failover.model.journal import AUTOMATION, AbortRequested, Entry, Run, StepState
-from failover.model.overloads import RiseRule
+from failover.model.overloads import WATCH_S, RiseRule
 from failover.model.plan import Plan, RunKind
 from failover.model.plan_request import PlanRequest
 from failover.model.policy import Mode
 from failover.model.steps import ObjectStep, ScaleStep
 from failover.planner import end_prescaling
 from failover.planner import plan as make_plan
-from failover.planner.moves.scale_up import WATCH_S, plan_for_redirected, plan_rise, plan_take_back
+from failover.planner.moves.scale_up import plan_for_redirected, plan_rise, plan_take_back
 from failover.planner.planning import combined_domain
 from failover.planner.steps.builder import WAIT_MARGIN_S
 

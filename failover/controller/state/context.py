@@ -638,7 +638,7 @@ class Context:
             last_sent=self.changes.last_sent(now.mono),
             owned=self.journal.owned,
             readiness=readiness,
-            risen=self.history.risen,
+            risen=self.history.risen.union(self.history.stepped_down(self.now().wall)),
             withheld=self.observed.withheld.values,
             service_of=self.services.of,
             single_by_volume=self.observed.single_by_volume(),

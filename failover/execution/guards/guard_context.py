@@ -98,6 +98,7 @@ class GuardContext:
     databases: Mapping[DatabaseName, DatabaseState] = field(default_factory=dict)
     suspensions: Suspensions = field(default_factory=dict)
     risen: frozenset[tuple[ApplicationName, ClusterName]] = frozenset()
+    """The places that run the replicas of a rise, or have just lost the last of them."""
     withheld: WithheldValues = field(default_factory=dict)
     step_ledgers: StepLedgers = field(default_factory=dict)
     volumes: VolumeStates = field(default_factory=dict)

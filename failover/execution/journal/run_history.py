@@ -37,11 +37,12 @@ from failover.execution.runs.first_publications import Publications, first_publi
 from failover.execution.runs.interrupted_deploys import InterruptedDeploy, interrupted_deploys
 from failover.execution.runs.open_connections import maybe_connected
 from failover.execution.runs.proven_versions import proving_runs
-from failover.execution.runs.rises import RiseEntries, rise_entries, standing_rise
+from failover.execution.runs.rises import RiseEntries, RiseEntry, rise_entries, standing_rise
 from failover.model.baseline_records import BaselineRecordMap
 from failover.model.ids import ApplicationName, ClusterName, RegionName, RunId, ZoneName
 from failover.model.inventory import ClusterInventory
 from failover.model.journal import BaselinesRecovered, Run
+from failover.model.overloads import WATCH_S, RiseRule
 from failover.model.plan import Shed
 from failover.model.policy import Policy, WorkloadRef
 from failover.model.records import RecordSet
@@ -303,6 +304,13 @@ class RunHistory:
             for place in run.plan.risen_places
             if place[0] == name and standing_rise(self.rises.get(place, {}))
         )
+
+    def stepped_down(self, now: datetime) -> dict[ApplicationPlace, RiseEntry]:
+        """The steps down that are so recent that new errors may be their result."""
+        steps = ((place, entries.get(RiseRule.STEP_DOWN)) for place, entries in self.rises.items())
+        return {
+            place: step for place, step in steps if step and (now - step.at).total_seconds() < 2 * WATCH_S
+        }
 
     @cached_property
     def drilled(self) -> frozenset[tuple[ClusterName, ApplicationName]]:

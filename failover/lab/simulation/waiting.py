@@ -1,9 +1,8 @@
 """Waits until a simulated fleet is healthy before faults are injected, and until the fleet has settled afterwards."""
 
 from failover.model.journal import RunState
-from failover.model.overloads import RiseRule
+from failover.model.overloads import WATCH_S, RiseRule
 from failover.model.verdict import VerdictKind
-from failover.planner.moves.scale_up import WATCH_S
 
 from .fleet import MAIN_WORKLOADS
 from .simulated_operators import answer_waiting_runs, end_of_run

@@ -43,8 +43,6 @@ REASONS = {
     RiseRule.STEP_DOWN: "removes replicas that were added while requests failed; they return if requests fail again",
 }
 """By the `rule` of a placement row."""
-WATCH_S = 120.0
-"""The time between two steps down: enough to measure the errors that the first has caused."""
 
 Goals = Callable[[FleetView, Application, Workload, FleetCapacity], dict[ClusterName, int]]
 
