@@ -167,7 +167,9 @@ def decide_undo(situation: AddressSituation, place: AddressPlace, absence: Absen
         outlook = situation.outlook
         after = outlook.with_shares(outlook.with_returned({place.cluster: 100})).clusters
         # A cluster that has lost replicas may fail under its own clients too.
-        avoided = place.usual_clients + sum(
+        # While another cluster stays out, the dead address would get more than its usual share.
+        dead_share = float(after[place.cluster].clients) if place.cluster in after else place.usual_clients
+        avoided = dead_share + sum(
             float(after[other.cluster].clients * after[other.cluster].failing) for other in caused
         )
         # Clients may get through an overload by trying again, but never at a dead address. So the overload must be clearly worse.
