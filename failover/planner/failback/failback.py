@@ -206,7 +206,7 @@ def _plan_traffic(
     duties = duties_after(fleet, application, targets, renewal.clusters)
     reserves = {name for name, duty in duties.items() if duty is TrafficDuty.RESERVE}
     may_leave = emptied_clusters(fleet, application, targets) | reserves if fleet.sources else None
-    ramp = plan_ramp(fleet, application, duties, may_leave)
+    ramp = plan_ramp(fleet, application, duties, may_leave, replicas_after(fleet, targets))
     if not fleet.sources and (refusal := _refuse_below_floor(fleet, application, targets, ramp)) is not None:
         ramp = plan_ramp(fleet, application, duties, [name for name, duty in duties.items() if duty.leaves])
         if _refuse_below_floor(fleet, application, targets, ramp) is not None:

@@ -21,7 +21,7 @@ from failover.model.team_steps import StepPlace
 from failover.model.values import replace, value_type
 from failover.model.zones import DNSName
 from failover.planner.clients.needs import outlook_of
-from failover.planner.desired.names import Duties, owners_of
+from failover.planner.desired.names import Duties, ReplicaCounts, owners_of
 from failover.planner.desired.routing_weights import desired_record_set
 from failover.planner.fleet_view import FleetView
 from failover.planner.records.addresses import suspended_values
@@ -83,13 +83,17 @@ class _RecordRamp:
 
 
 def plan_ramp(
-    fleet: FleetView, application: Application, duties: Duties, may_leave: Collection[ClusterName] | None
+    fleet: FleetView,
+    application: Application,
+    duties: Duties,
+    may_leave: Collection[ClusterName] | None,
+    planned: ReplicaCounts | None = None,
 ) -> Ramp:
     """Plans the stages that bring the application's DNS names to their desired values.
 
     `duties` says which clusters should get clients, and `may_leave` limits which may be removed from DNS (see
     `desired_record_set`). If one DNS name cannot be changed, a failback is refused, unless it is an AAAA record whose clients stay
-    served. Other plans change the rest and report that name.
+    served. Other plans change the rest and report that name. `planned`: the replicas that are ready before the first stage.
     """
     if may_leave is not None and application.beside is not None:
         may_leave = {
@@ -137,7 +141,8 @@ def plan_ramp(
         ):
             held_back[name] = refusal
         elif way.stages:
-            ways.append(_with_former_ttl(fleet, application, _without_overloads(fleet, application, way)))
+            way = _without_overloads(fleet, application, way, planned or {})
+            ways.append(_with_former_ttl(fleet, application, way))
             if publishes_one(name) and len(application.failback_steps) > 1 and fleet.sources:
                 notes.append(
                     f"DNS name {what} points to only one cluster at a time, so its traffic "
@@ -193,7 +198,9 @@ def _plan_record_ramp(
     return _RecordRamp(name=name, held=held, home=home, stages=stages)
 
 
-def _without_overloads(fleet: FleetView, application: Application, way: _RecordRamp) -> _RecordRamp:
+def _without_overloads(
+    fleet: FleetView, application: Application, way: _RecordRamp, planned: ReplicaCounts
+) -> _RecordRamp:
     """Skips each stage that would overload a returning cluster, which the harm check would refuse for ever.
 
     Without weights, the first address that returns gets more than its usual share. For example, a region has two of five
@@ -203,9 +210,9 @@ def _without_overloads(fleet: FleetView, application: Application, way: _RecordR
         return way
     outlook = outlook_of(fleet, application)
     outlook = outlook.cautious if application.load.collapses else outlook
-    # The stages begin once the baseline replicas are ready.
+    # The stages begin once the baseline replicas are ready, or those that the plan sets.
     ready = {
-        (cluster, ref): max(count, outlook.needs[ref].resting.get(cluster, 0))
+        (cluster, ref): planned.get((cluster, ref), max(count, outlook.needs[ref].resting.get(cluster, 0)))
         for (cluster, ref), count in outlook.ready.items()
         if ref in outlook.needs
     }
