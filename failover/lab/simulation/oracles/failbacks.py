@@ -19,6 +19,7 @@ from failover.model.plan import RunKind
 from failover.model.records import RecordSet
 from failover.model.steps import ScaleStep
 from failover.model.suspensions import AddressReason
+from failover.planner.clients.replica_load import ASSUMED_UTILISATION
 
 from .adaptive import MEASURED_S, RETURN_S, returns_for_need
 from .base import DECISION_DELAY_S, Oracle, Runs, TrackedRun
@@ -155,10 +156,11 @@ class HomeInStages(Oracle):
         return any(world.ready(cluster, ref) < shares[cluster] * world.demand(ref) for cluster in clusters)
 
     def _may_overload(self, application: str, added: set[str], *, others: int) -> bool:
-        """Whether one address alone would give its replicas more clients than usual, and something says that they are busy."""
+        """Whether one address alone would give its replicas more clients than they are taken to carry."""
         world, ref = self.world, MAIN_WORKLOADS[application]
-        clusters = filter(None, map(world.cluster_at, added))
-        gets_more = any(world.ready(cluster, ref) * (others + 1) < world.demand(ref) for cluster in clusters)
+        clusters = set(filter(None, map(world.cluster_at, added)))
+        fewest = min((world.ready(cluster, ref) for cluster in clusters), default=0)
+        needed = world.demand(ref) / (others + 1)
         plans = [run.plan for run in self.runs.by_id.values()]
         has_risen = any(name == application for plan in plans for name, _ in plan.risen_places)
         was_undone = any(
@@ -167,7 +169,12 @@ class HomeInStages(Oracle):
             for change in plan.addresses.get(ApplicationName(application), ())
         )
         is_stated = world.full_policy.application(ApplicationName(application)).load.utilisation is not None
-        return gets_more and (is_stated or has_risen or was_undone)
+        fails = any(
+            world.was_failing_within(cluster, application, MEASURED_S)
+            for cluster in world.clusters.keys() - clusters
+        )
+        is_busy = is_stated or has_risen or was_undone or fails
+        return fewest < needed * (1 if is_busy else ASSUMED_UTILISATION)
 
     def _check_routing_records(
         self, event: trace.Applied, run: TrackedRun, seen: RecordSet, home: set[str], *, first: bool
