@@ -222,9 +222,9 @@ def _without_overloads(
         predicted = outlook.with_shares(clients.shares(outlook.baseline), ready).clusters
         return {cluster for cluster in fleet.sources & predicted.keys() if predicted[cluster].overloaded}
 
-    stages, in_the_end = [way.held], overloaded(way.stages[-1])
+    stages, in_any_case = [way.held], overloaded(way.held) | overloaded(way.stages[-1])
     for stage in way.stages[:-1]:
-        stages.append(stage if overloaded(stage) <= in_the_end else stages[-1])
+        stages.append(stage if overloaded(stage) <= in_any_case else stages[-1])
     return replace(way, stages=(*stages[1:], way.stages[-1]))
 
 
