@@ -408,3 +408,12 @@ def test_a_weight_of_one_returns_only_when_the_cluster_carries_its_whole_share(
 ) -> None:
     situation = fleet(suspended(DEAD, 600, weights=True), ready=(1, 6, 6))
     assert decided(with_weights_of(situation, weight)) == expected
+
+
+def test_a_collapse_is_remembered_once_the_lost_pods_are_back() -> None:
+    """With a short TTL and slow pods, a move is worth trying, unless the replicas are known to collapse."""
+    collapsed, refilled = (
+        replace(fleet(fails(1), ready=(ready, 4, 4), start_s=80), ttl_s=5) for ready in (2, 4)
+    )
+    assert decided(refilled) == "dead 0"
+    assert decided(refilled, known=decide_addresses(collapsed, {}).times) == "help-coming"

@@ -33,14 +33,15 @@ RISE_FIRST = "it gets more replicas first: if it fails under its load, so would 
 
 @value_type
 class FailureTimes:
-    """Two moments that the leader remembers about a failing cluster. A new leader counts from its own start.
+    """What the leader remembers about a failing cluster. A new leader counts from its own start.
 
     `found_mono`: when the failure was found, and so when replacement replicas were requested. `overloaded_mono`: when it last
-    failed under other clusters' clients.
+    failed under other clusters' clients. `has_collapsed`: it answered nobody while it had too few replicas for its own clients.
     """
 
     found_mono: float
     overloaded_mono: float = -inf
+    has_collapsed: bool = False
 
 
 def failure_times(
@@ -49,7 +50,12 @@ def failure_times(
     now = situation.now.mono
     times = known or FailureTimes(found_mono=now)
     if place.finding is None and not any(failure.dead for failure in place.health.failures):
-        times = replace(times, found_mono=now)
+        times = replace(times, found_mono=now, has_collapsed=False)
+    elif place.finding and place.finding.dead and not situation.outlook.has_extra_clients(place.cluster):
+        # A collapse outlasts the return of the pods, which would hide its cause.
+        times = replace(
+            times, has_collapsed=times.has_collapsed or _has_collapsed(situation, [place.cluster])
+        )
     if place.failing and place.cluster in situation.outlook.overloaded():
         times = replace(times, overloaded_mono=now)
     return times
@@ -94,7 +100,7 @@ def decide_leaving(
         finding.dead or _others_carry(situation, going, surge=_surge_of(situation, place))
     ):
         return SuspensionWait(cause=SuspensionWaitCause.OVERLOADED, sentence=RISE_FIRST)
-    wait_s = head_start_s(situation, going, dead=finding.dead)
+    wait_s = head_start_s(situation, going, dead=finding.dead, has_collapsed=times.has_collapsed)
     until = times.found_mono + (wait_s if finding.dead else max(wait_s, _patience_s(situation, going)))
     if until > situation.now.mono:
         return SuspensionWait(
@@ -142,10 +148,7 @@ def _describe_coming_help(
         if _is_relieved_by(situation, place, other):
             return f"it may merely be overloaded, and the clients of {other.cluster} are returning there"
     rise_is_near = place.awaits_rise or situation.now.mono - times.found_mono < SCALING_S
-    has_lost_pods = not situation.outlook.has_extra_clients(place.cluster) and _has_collapsed(
-        situation, [place.cluster]
-    )
-    if rise_is_near and has_lost_pods and not _others_will_carry(situation, leaving):
+    if rise_is_near and times.has_collapsed and not _others_will_carry(situation, leaving):
         return "it has too few ready replicas and gets more; the other clusters have too few for its clients"
     return ""
 
@@ -248,7 +251,9 @@ def _patience_s(situation: AddressSituation, leaving: Collection[ClusterName]) -
     return (1 - failing) * (situation.ttl_s + RECOVERY_S) / gain
 
 
-def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], *, dead: bool) -> float:
+def head_start_s(
+    situation: AddressSituation, leaving: Collection[ClusterName], *, dead: bool, has_collapsed: bool = False
+) -> float:
     """How long after the request for new pods these addresses may leave, so that replicas which might collapse are spared.
 
     Clients follow a DNS change evenly over the TTL, and no undo recalls an answer that is cached. So a cluster's load rises in a
@@ -286,5 +291,7 @@ def head_start_s(situation: AddressSituation, leaving: Collection[ClusterName], 
     # slow pods, that is less than the wait costs for certain.
     failing = failing_share([place for place in situation.places if place.clients])
     is_worth_trying = failing * wait_s > (1 - failing) * (situation.ttl_s + RECOVERY_S)
-    collapses = situation.application.load.collapses or (dead and _has_collapsed(situation, leaving))
+    collapses = (
+        situation.application.load.collapses or has_collapsed or (dead and _has_collapsed(situation, leaving))
+    )
     return 0.0 if is_worth_trying and not collapses else wait_s
