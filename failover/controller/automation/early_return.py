@@ -1,7 +1,7 @@
 """Takes an automatic evacuation or steering of an adaptive application back, by a failback.
 
-That happens at once while clients fail elsewhere, even if a failback in stages has begun. Otherwise it happens only after a brief outage or the application's own,
-or while clients fail for lack of the replicas that were shed for it.
+That happens at once while clients fail elsewhere, even if a failback in stages has begun. Otherwise it happens only
+after a brief outage or the application's own, or while clients fail for lack of the replicas that were shed for it.
 It never happens where one cluster is active. `planner/suspensions/returning.py` holds the rule for the return.
 """
 

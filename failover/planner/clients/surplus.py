@@ -28,8 +28,10 @@ def without_surplus(
 ) -> dict[ClusterName, int]:
     """The counts after up to `surplus` replicas have left these `clusters`.
 
-    Each replica leaves the last of the placement's `groups`, and there the cluster with the most replicas for its weight.
-    Among equals, the first of `clusters` loses it. For example, 6 and 6 replicas with weights of 2 and 1 lose three: 6 and 3.
+    Each replica leaves the last of the placement's `groups`, and there the cluster with the most replicas for its
+    weight.
+    Among equals, the first of `clusters` loses it. For example, 6 and 6 replicas with weights of 2 and 1 lose three: 6
+    and 3.
     """
     remaining = dict(counts)
 

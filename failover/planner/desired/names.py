@@ -279,7 +279,9 @@ def desired_values(
     duties: Duties,
     may_leave: Collection[ClusterName] | None,
 ) -> frozenset[str]:
-    """The values of a name without weights; see `desired_record_set`. A name that publishes one cluster ignores `may_leave`."""
+    """The values of a name without weights; see `desired_record_set`. A name that publishes one cluster ignores
+    `may_leave`.
+    """
     current = values_of(name, held)
     last_resort = frozenset() if TrafficDuty.SOURCE in duties.values() else current
 

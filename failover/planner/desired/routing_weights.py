@@ -1,4 +1,5 @@
-"""Turns the clusters' duties into the record set of a DNS name. Moves, failbacks, deploys, repairs and `status` all ask here.
+"""Turns the clusters' duties into the record set of a DNS name. Moves, failbacks, deploys, repairs and `status` all ask
+here.
 
 A name without weights gains and loses values. Other names have baseline weights that a tool or a person has chosen.
 A record keeps its baseline weight unless the application was moved away from its cluster. For example, Terraform's weight 70
@@ -60,7 +61,8 @@ def desired_record_set(
 ) -> RecordSet:
     """The record set that `held` becomes under these duties.
 
-    * Values that belong to no cluster stay. So do the last values, until some cluster can serve, unless they are a move's.
+    * Values that belong to no cluster stay. So do the last values, until some cluster can serve, unless they are a
+      move's.
     * `may_leave`: the only clusters that may lose their clients; None for all.
     * `carry(clusters)`: whether these clusters need no standby record beside them. By default, any that serves will do.
     """

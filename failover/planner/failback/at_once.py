@@ -1,4 +1,5 @@
-"""Plans the failback of an application whose clients fail elsewhere, or may soon: one DNS change, to the replicas that are ready now.
+"""Plans the failback of an application whose clients fail elsewhere, or may soon: one DNS change, to the replicas that
+are ready now.
 
 The replacement replicas stay, and are removed later like pre-scaled ones.
 """
@@ -35,7 +36,8 @@ def plan_return_at_once(fleet: FleetView, application: Application) -> Applicati
         application=application.name,
         mode=application.mode,
         notes=(
-            "the other clusters may not carry all clients, so those return in one step, and the replacement replicas stay for now",
+            "the other clusters may not carry all clients, so those return in one step, "
+            "and the replacement replicas stay for now",
         ),
         placements=tuple(replace(row, after=row.before) for row in rows),
         records=tuple(change for _, change in ramp.net),

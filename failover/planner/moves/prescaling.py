@@ -214,7 +214,12 @@ def _plan_scale_down(
         for step in shrink_steps(build, change, (), f"removes replicas that were pre-scaled for {cause}")
     )
     # The last step is watched like the others, because it returns to the count that once failed.
-    watched = {(step.cluster, step.workload) for step in steps if step.cluster in published & set(scaled_up)}
+    risen = published & set(scaled_up)
+    watched = {
+        (step.cluster, step.workload)
+        for step in steps
+        if isinstance(step, ScaleStep) and step.cluster in risen
+    }
     rows = rows_with_rule(fleet, targets, unfinished | watched, RiseRule.STEP_DOWN)
     demand, capacity = capacity_of(fleet, application, targets)
     refusal = _unreachable_refusal(application.name, unreachable) if unreachable else None

@@ -409,7 +409,8 @@ def _down_to_their_shares(
 ) -> ReplicaDivision | None:
     """Handle surplus replicas in clusters that cannot be changed now; return None if there is no such surplus.
 
-    The other clusters scale down only to their own shares, and to what their clients need, so the total stays too high for now.
+    The other clusters scale down only to their own shares, and to what their clients need, so the total stays too high
+    for now.
     """
     if not item.written or sum(item.after.values()) <= item.written:
         return None
@@ -462,7 +463,9 @@ def _without_idle_surplus(
 def _remove_surplus(
     item: ReplicaDivision, open_to: Sequence[ClusterName], kept: Mapping[ClusterName, int], *, least: int
 ) -> dict[ClusterName, int]:
-    """Lowers the counts towards the manifests' total, and below the placement's minimums only last. Each cluster keeps `least`."""
+    """Lowers the counts towards the manifests' total, and below the placement's minimums only last. Each cluster keeps
+    `least`.
+    """
     rules, after = item.workload.placement, dict(item.after)
     kept = highest_of(kept, dict.fromkeys(open_to, least))
     for bound in (highest_of(kept, {rule.cluster: rule.min_replicas for rule in rules}), kept):

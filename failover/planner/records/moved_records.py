@@ -1,4 +1,5 @@
-"""Plans the DNS changes that remove the clusters being left (`sources`) and add the clusters that now serve the application.
+"""Plans the DNS changes that remove the clusters being left (`sources`) and add the clusters that now serve the
+application.
 
 A move only states each cluster's duty. `desired_record_set` turns that into records, as it does for every other run.
 """
@@ -64,13 +65,15 @@ def plan_traffic(
     takes_traffic: Callable[[ClusterName], bool],
     carry: Callable[[Collection[ClusterName]], bool] = bool,
 ) -> Traffic:
-    """Removes the source clusters from the application's record sets, and adds the clusters that now serve the application.
+    """Removes the source clusters from the application's record sets, and adds the clusters that now serve the
+    application.
 
-    `added`: clusters that get replicas by this plan. `takes_traffic(cluster)`: whether the cluster may be added to a record
-    set. `carry(clusters)`: whether these clusters can serve all clients without a standby cluster.
+    `added`: clusters that get replicas by this plan. `takes_traffic(cluster)`: whether the cluster may be added to a
+    record set. `carry(clusters)`: whether these clusters can serve all clients without a standby cluster.
 
-    Each DNS name is planned separately. One whose zone cannot be read, or that would lose its last serving cluster, keeps its
-    values, and the plan says so. A drain changes all DNS names or none (I13), except that it may leave AAAA records.
+    Each DNS name is planned separately. One whose zone cannot be read, or that would lose its last serving cluster,
+    keeps its values, and the plan says so. A drain changes all DNS names or none (I13), except that it may leave AAAA
+    records.
     """
     serves = partial(_keeps_serving, fleet, application, takes_traffic)
     may_join = partial(_may_join, fleet, takes_traffic)
@@ -154,19 +157,25 @@ def _keeps_serving(
 
 
 def _may_join(fleet: FleetView, takes_traffic: Callable[[ClusterName], bool], cluster: ClusterName) -> bool:
-    """Whether the cluster may be added to DNS. Also checks its latest probes, because a verdict lags a failure by some seconds."""
+    """Whether the cluster may be added to DNS. Also checks its latest probes, because a verdict lags a failure by some
+    seconds.
+    """
     doubted = not PROBE_OVERRIDES.isdisjoint(fleet.request.overrides)
     return takes_traffic(cluster) and (doubted or fleet.probes.answers(cluster) is not False)
 
 
 def _falls_to_foreign(fleet: FleetView, after: RecordSet) -> bool:
-    """Whether traffic moves from dead clusters to a record outside the fleet, such as a static page, which at least may serve."""
+    """Whether traffic moves from dead clusters to a record outside the fleet, such as a static page, which at least may
+    serve.
+    """
     dead = fleet.unplanned and all(fleet.kind(cluster).no_longer_serves for cluster in fleet.sources)
     return dead and any(one.foreign and one.value in after.answered for one in after.members)
 
 
 def _publishes_source(fleet: FleetView, name: DNSName) -> bool:
-    """Whether the DNS name may point to a source. An unreadable zone or unwritable record may point to any of the name's clusters."""
+    """Whether the DNS name may point to a source. An unreadable zone or unwritable record may point to any of the
+    name's clusters.
+    """
     if name.zone not in fleet.zones or unwritable_refusal(fleet, ApplicationName(""), name):
         return bool(fleet.sources.intersection(name.clusters))
     held = current_set(fleet, name)
@@ -288,7 +297,8 @@ def _refuse_no_serving_cluster(
     return Refusal(
         code="empty-record-set",
         sentence=(
-            f"DNS name {name.label} keeps its values ({held}), because the change would leave it without a serving cluster"
+            f"DNS name {name.label} keeps its values ({held}), "
+            "because the change would leave it without a serving cluster"
         ),
         evidence=(f"left={','.join(sorted(after)) or '-'}",),
         application=application,

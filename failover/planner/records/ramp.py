@@ -92,8 +92,9 @@ def plan_ramp(
     """Plans the stages that bring the application's DNS names to their desired values.
 
     `duties` says which clusters should get clients, and `may_leave` limits which may be removed from DNS (see
-    `desired_record_set`). If one DNS name cannot be changed, a failback is refused, unless it is an AAAA record whose clients stay
-    served. Other plans change the rest and report that name. `planned`: the replicas that are ready before the first stage.
+    `desired_record_set`). If one DNS name cannot be changed, a failback is refused, unless it is an AAAA record whose
+    clients stay served. Other plans change the rest and report that name. `planned`: the replicas that are ready before
+    the first stage.
     """
     if may_leave is not None and application.beside is not None:
         may_leave = {
@@ -203,8 +204,8 @@ def _without_overloads(
 ) -> _RecordRamp:
     """Skips each stage that would overload a returning cluster, which the harm check would refuse for ever.
 
-    Without weights, the first address that returns gets more than its usual share. For example, a region has two of five
-    equal clusters. Alone, one of them gets a quarter of the clients instead of a fifth.
+    Without weights, the first address that returns gets more than its usual share. For example, a region has two of
+    five equal clusters. Alone, one of them gets a quarter of the clients instead of a fifth.
     """
     if way.held is None or len(way.stages) < 2:
         return way

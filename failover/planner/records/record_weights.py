@@ -92,7 +92,9 @@ def cluster_values(fleet: FleetView, held: RecordSet) -> dict[str, tuple[Cluster
 def with_needed_standbys(
     held: RecordSet, standbys: Collection[str], suffices: Callable[[RecordSet], bool]
 ) -> RecordSet:
-    """Activates these standby records, unless the record set `suffices` without. Of several ranks, the first that does so."""
+    """Activates these standby records, unless the record set `suffices` without. Of several ranks, the first that does
+    so.
+    """
     if set(standbys) <= set(activated_standbys(held)) or suffices(held):
         return held
     turns = group_by_rank(held, standbys) if held.routing is Routing.SWITCHED else [list(standbys)]

@@ -36,7 +36,8 @@ class FailureTimes:
     """What the leader remembers about a failing cluster. A new leader counts from its own start.
 
     `found_mono`: when the failure was found, and so when replacement replicas were requested. `overloaded_mono`: when it last
-    failed under other clusters' clients. `has_collapsed`: it answered nobody while it had too few replicas for its own clients.
+    failed under other clusters' clients. `has_collapsed`: it answered nobody while it had too few replicas for its own
+    clients.
     """
 
     found_mono: float
@@ -175,7 +176,9 @@ def _others_will_carry(situation: AddressSituation, leaving: Collection[ClusterN
 
 
 def _has_collapsed(situation: AddressSituation, dead: Collection[ClusterName]) -> bool:
-    """Whether one of these clusters, which answer nobody, has ready replicas, if too few. That shows that they collapse."""
+    """Whether one of these clusters, which answer nobody, has ready replicas, if too few. That shows that they
+    collapse.
+    """
     predicted = situation.outlook.cautious.now().clusters
     loads = [cluster.load for name, cluster in predicted.items() if name in dead]
     return any(load is not None and 1 < load < inf for load in loads)

@@ -69,7 +69,8 @@ def decide_return(
 def is_staying_risky(situation: AddressSituation) -> bool:
     """Whether the clusters that have taken over clients may be too small for them. A return then has no stages.
 
-    Stages protect clients from a cluster that might fail again. Each lasts a TTL, in which the others' load may still grow.
+    Stages protect clients from a cluster that might fail again. Each lasts a TTL, in which the others' load may still
+    grow.
     """
     outlook = situation.outlook.cautious
     return any(
