@@ -36,8 +36,10 @@ def plan_return_at_once(fleet: FleetView, application: Application) -> Applicati
         application=application.name,
         mode=application.mode,
         notes=(
-            "the other clusters may not carry all clients, so those return in one step, "
-            "and the replacement replicas stay for now",
+            (
+                "the other clusters may not carry all clients, so those return in one step, "
+                "and the replacement replicas stay for now"
+            ),
         ),
         placements=tuple(replace(row, after=row.before) for row in rows),
         records=tuple(change for _, change in ramp.net),
