@@ -44,19 +44,14 @@ def replicas_needed(
     | 40 %               | 5        | 9       |
     | 90 %               | 11       | 11      |
     """
-    estimated = product(usual_load(application).utilisation, usual)
+    load = usual_load(application)
+    estimated = product(load.utilisation, usual)
     if purpose is Purpose.ESTIMATE:
         return ceil(estimated)
     seen = Fraction(usual) if proven is None else proven
-    if usual_load(application).source is LoadSource.ASSUMED:
+    if load.source is LoadSource.ASSUMED:
         return ceil(seen)
     return ceil(max(estimated, seen * (1 - STEP_SHARE)))
-
-
-def planned_utilisation(application: Application) -> Fraction:
-    """The utilisation by which `Purpose.PLANNED` judges counts that are given."""
-    load = usual_load(application)
-    return Fraction(1) if load.source is LoadSource.ASSUMED else max(load.utilisation, 1 - STEP_SHARE)
 
 
 def usual_load(application: Application) -> ReplicaLoad:

@@ -16,7 +16,6 @@ from failover.model.values import replace
 from failover.planner.clients.needs import clients_in, need_of
 from failover.planner.clients.replica_load import LoadSource
 from failover.planner.clients.service import Need, service_at
-from failover.planner.clients.sizing import planned_utilisation
 from failover.planner.fleet_view import FleetView
 from failover.planner.moves.losses import is_single_writer
 from failover.planner.records.clients import Clients, clients_of
@@ -69,9 +68,9 @@ def weak_standbys(
             return Fraction(0)
         shares = clients.baseline_shares(present, beside=present)
         service = service_at(clients, need, counts, shares, floor=application.floor)
-        # Only a move must rely on a guess of the load. Otherwise a replica gets about what one has carried.
-        if need.load.source in (LoadSource.ASSUMED, LoadSource.POLICY) and not is_move:
-            return service.served_at(replace(need.load, utilisation=planned_utilisation(application)))
+        # Only a move must rely on a guess of the load. Otherwise the replicas may be as busy as they can be.
+        if need.load.source is LoadSource.ASSUMED and not is_move:
+            return service.served_at(replace(need.load, utilisation=Fraction(1)))
         # Its baseline has not proved that it carries the clients which its replacement replicas have now.
         return service.served_at(need.load) if giving_back else service.served
 
