@@ -48,7 +48,7 @@ def rise_conditions(status: Status) -> Iterator[Condition]:
     for application, added in places.items():
         sentence = (
             f"{application} has extra replicas, because requests failed: {join_abbreviated(added, 3)}. "
-            "Automation removes them in steps once none fails."
+            "Automation removes them in steps, but not down to a count that keeps failing."
         )
         yield Condition.of("risen", application, sentence=sentence)
 

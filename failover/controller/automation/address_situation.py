@@ -90,10 +90,8 @@ def _absence(application: Application, cluster: ClusterName, guards: GuardContex
         return absence_of(last, relapses=relapses_of(application.name, cluster, guards))
     if not (moves := automatic_moves(application.name, cluster, guards)):
         return None
-    opened_at, relapses = (
-        min(move.opened_at for move in moves),
-        relapses_of(application.name, cluster, guards),
-    )
+    opened_at = min(move.opened_at for move in moves)
+    relapses = relapses_of(application.name, cluster, guards)
     if last is not None and last.changed_at >= opened_at:
         return absence_of(last, relapses=relapses, is_moved=True)
     # The move has taken no suspension over.

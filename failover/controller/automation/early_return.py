@@ -114,7 +114,7 @@ class EarlyReturn(AutomationJob[tuple[DueReturn, ...]]):
         ]
 
     def _failbacks_between_stages(self, sources: Sequence[ClusterName]) -> list[Run]:
-        """The automatic failbacks to these clusters that have returned some of the clients, and wait with the others."""
+        """The automatic failbacks to these clusters that have finished a stage, and wait for the next."""
         return [
             run
             for run in self.context.open_runs()

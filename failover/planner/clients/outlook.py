@@ -123,8 +123,8 @@ class Outlook:
     def overloaded(self) -> frozenset[ClusterName]:
         """The clusters that were measured to fail under other clusters' clients, without the replicas for them.
 
-        A failure is the cluster's own if another one is sure to bear as much for each replica, and shows no trouble. A
-        total failure is so if that other one still answers.
+        A failure is the cluster's own if another one is sure to bear as much for each replica, and shows no trouble.
+        For a cluster that fails every request, it is enough that the other one still answers.
         """
         shares, usual = self.shares, self.usual_shares
         suspects = [

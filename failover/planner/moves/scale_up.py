@@ -216,7 +216,7 @@ def _assemble(fleet: FleetView, parts: Sequence[ApplicationSteps], reason: str) 
 def _additions(
     fleet: FleetView, application: Application, goals: Goals, capacity: FleetCapacity, reason: str
 ) -> Iterator[Resize]:
-    """Raises each workload towards its goals. An empty cluster, or one whose clients were moved away, stays as it is."""
+    """Raises each workload towards its goals. A cluster that is empty, or has been left, stays as it is."""
     for workload in application.workloads:
         wanted = goals(fleet, application, workload, capacity)
         for rule in workload.placement:

@@ -133,7 +133,7 @@ def plan_traffic(
     )
     if stuck and (not changes or not (fleet.unplanned or drains_ipv4)):
         first, *others = stuck
-        return Traffic(notes=(*notes, *(one.sentence for one in others)), refusal=first)
+        return Traffic(notes=(*notes, *(refusal.sentence for refusal in others)), refusal=first)
     return Traffic(
         changes=tuple(changes),
         served=frozenset(served),
@@ -169,7 +169,7 @@ def _falls_to_foreign(fleet: FleetView, after: RecordSet) -> bool:
     serve.
     """
     dead = fleet.unplanned and all(fleet.kind(cluster).no_longer_serves for cluster in fleet.sources)
-    return dead and any(one.foreign and one.value in after.answered for one in after.members)
+    return dead and any(member.foreign and member.value in after.answered for member in after.members)
 
 
 def _publishes_source(fleet: FleetView, name: DNSName) -> bool:
@@ -191,7 +191,7 @@ def _answering_values(
     serves: Callable[[ClusterName], bool],
     takes_traffic: Callable[[ClusterName], bool],
 ) -> set[str]:
-    """Returns the values of `after` at which clients would be served. `had`: the DNS name's values before the change."""
+    """The values of `after` at which clients would be served. `had`: the DNS name's values before the change."""
     dead = failing_values(fleet, name)
     if fleet.unplanned or dead >= had:  # the clients that move are not served now either
         dead = frozenset()
@@ -212,7 +212,7 @@ def _next_set_healthy_first(
     serves: Callable[[ClusterName], bool],
     carry: Callable[[Collection[ClusterName]], bool],
 ) -> RecordSet | None:
-    """Like `_next_set`. A cluster that fails the check joins the DNS name only if the others cannot carry its clients."""
+    """Like `_next_set`. A cluster that fails its checks joins only if the others cannot carry its clients."""
     before, failing = current_set(fleet, name), last_resorts(fleet, application)
     joining = failing.keys() - clusters_behind(fleet, name) - fleet.sources if failing else set()
     if not joining:
@@ -226,10 +226,15 @@ def _next_set_healthy_first(
         carry,
     )
     values = values_of(name, after or before)
-    left = {one for value in values for one in fleet.owners.get((name.record_type, value), ()) if serves(one)}
+    left = {
+        owner
+        for value in values
+        for owner in fleet.owners.get((name.record_type, value), ())
+        if serves(owner)
+    }
     if left and carry(left):
         return after
-    in_turn = replace(name, clusters=tuple(sorted(name.clusters, key=lambda one: one in joining)))
+    in_turn = replace(name, clusters=tuple(sorted(name.clusters, key=lambda cluster: cluster in joining)))
     return _next_set(fleet, application, in_turn, takes_traffic, serves, carry)
 
 
@@ -274,7 +279,7 @@ def _with_one_successor(
     serves: Callable[[ClusterName], bool],
     carry: Callable[[Collection[ClusterName]], bool],
 ) -> dict[ClusterName, TrafficDuty]:
-    """The duties for a name that publishes one cluster. Its clients stay, or go to the first cluster that carries them."""
+    """The duties for a name that publishes one cluster. Its clients stay, or go to the first that carries them."""
     current = values_of(name, current_set(fleet, name))
     staying = current - source_values(fleet, name)
     able = [

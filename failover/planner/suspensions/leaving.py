@@ -33,7 +33,7 @@ RISE_FIRST = "it gets more replicas first: if it fails under its load, so would 
 
 @value_type
 class FailureTimes:
-    """What the leader remembers about a failing cluster. A new leader counts from its own start.
+    """The history of one cluster's failure, which the leader keeps. A new leader counts from its own start.
 
     `found_mono`: when the failure was found, and so when replacement replicas were requested. `overloaded_mono`: when it last
     failed under other clusters' clients. `has_collapsed`: it answered nobody while it had too few replicas for its own

@@ -149,7 +149,7 @@ class HomeInStages(Oracle):
                 self._check_stage(event, run, name, home - before)
 
     def _is_busier_than_usual(self, application: str, before: RecordSet | None) -> bool:
-        """Whether a cluster in DNS has more clients for each replica than usual. Automation then returns them at once."""
+        """Whether a cluster in DNS has more clients for each replica than usual, so that stages are risky."""
         world, ref = self.world, MAIN_WORKLOADS[application]
         shares = shares_by_cluster(world, before) if before and before.answered else {}
         clusters = world.clusters.keys() & shares.keys()
