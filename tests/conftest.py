@@ -380,6 +380,13 @@ def _note_tiers(request: pytest.FixtureRequest) -> Iterator[None]:
         properties.append(("tiers", asked))
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_report_teststatus(report: pytest.TestReport):
+    """Name a failed test at once: a run that is cut off at its time limit prints no summary."""
+    category, letter, word = yield
+    return category, f"\n{report.nodeid} failed\n" if report.failed else letter, word
+
+
 def pytest_terminal_summary(terminalreporter: Any) -> None:
     """Say of every tier how many tests ran on it, or why they did not."""
     tiers: dict[str, list[str]] = {}
