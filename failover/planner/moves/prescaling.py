@@ -184,7 +184,7 @@ def _plan_scale_down(
     targets = shrink_targets(
         fleet, application, grow_targets(fleet, application, FleetCapacity(fleet)), published, published
     )
-    _keep_serving_standbys(fleet, application, targets, published)
+    standbys = _keep_serving_standbys(fleet, application, targets, published)
     cause = "a drill" if drilled else "an overload" if scaled_up else "an outage that was not confirmed"
     for target in (
         targets.values() if drilled else ()
@@ -223,7 +223,8 @@ def _plan_scale_down(
     rows = rows_with_rule(fleet, targets, unfinished | watched, RiseRule.STEP_DOWN)
     demand, capacity = capacity_of(fleet, application, targets)
     refusal = _unreachable_refusal(application.name, unreachable) if unreachable else None
-    refusal = refusal or _refuse_if_still_loaded(fleet, application, scaled_up)
+    # A standby's clients are all extra. If that held the removal back, `status` would never offer the `sync`.
+    refusal = refusal or _refuse_if_still_loaded(fleet, application, set(scaled_up) - standbys)
     refusal = refusal or _refuse_if_still_needed(fleet, application, targets, published)
     if unfinished and not steps:
         refusal = refusal or _refuse_failed_count(application.name, {cluster for cluster, _ in unfinished})
@@ -268,9 +269,10 @@ def _above_failed_count(
     if failed is None:
         return 0
     too_few = failed.too_few_for(float(outlook_of(fleet, application).shares.get(cluster, 0)))
-    usual = fleet.snapshot.usual.get((application.name, target.ref), {}).get(cluster, 0)
+    usual = fleet.snapshot.usual.get((application.name, target.ref)) or target.replicas.resting
     # The usual count has served these clients before, so its first failure may have been a passing surge.
-    return 0 if failed.times == 1 and too_few >= usual else too_few + 1
+    # A standby has no such count.
+    return 0 if failed.times == 1 and 0 < usual.get(cluster, 0) <= too_few else too_few + 1
 
 
 def _refuse_failed_count(application: ApplicationName, clusters: Collection[ClusterName]) -> Refusal:
@@ -284,13 +286,18 @@ def _refuse_failed_count(application: ApplicationName, clusters: Collection[Clus
 
 def _keep_serving_standbys(
     fleet: FleetView, application: Application, targets: Targets, published: Collection[ClusterName]
-) -> None:
-    """A standby that is still in DNS keeps its replicas, because this plan moves no clients. A `sync` does both."""
+) -> set[ClusterName]:
+    """Returns the standbys that are still in DNS. They keep their replicas, because this plan moves no clients.
+
+    A `sync` does both.
+    """
     clients = clients_in(fleet, application)
     usual = {name for one in targets.values() for name in clients.baseline_shares(one.replicas.resting)}
-    for target in targets.values() if clients.known else ():
-        for name in target.goal.keys() & set(published) - usual:
+    standbys = set(published) - usual if clients.known else set()
+    for target in targets.values():
+        for name in target.goal.keys() & standbys:
             target.goal[name] = max(target.goal[name], target.replicas.at(name).current)
+    return standbys
 
 
 def _refuse_if_still_needed(

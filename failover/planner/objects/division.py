@@ -384,6 +384,9 @@ def _final_division(
         capped = {name: min(item.after[name], item.written or 0) for name in open_to}
         return replace(item, after={**item.after, **capped})
     item = _without_idle_surplus(fleet, application, item, open_to, least=least)
+    if sum(item.after.values()) > (item.written or 0) and (lost := _lost_with_clients(fleet, application)):
+        # Nobody knows yet where their clients end up, so no replica is known to be spare.
+        return replace(item, waits_for=lost)
     baseline = _baseline_to_restore(fleet, application, item)
     takeover = takeover_replicas(fleet, application, item.workload, published_in(fleet, application))
     risen = risen_replicas(fleet, application, item.workload.ref, item.before, baseline)
@@ -396,6 +399,15 @@ def _final_division(
         item = replace(item, after=_remove_surplus(item, open_to, bound, least=least))
     return replace(
         item, risen=tuple(name for name in sorted(risen) if item.after.get(name, 0) > baseline[name])
+    )
+
+
+def _lost_with_clients(fleet: FleetView, application: Application) -> tuple[ClusterName, ...]:
+    """The clusters in the application's DNS names that no longer serve, and that no move has left yet."""
+    return tuple(
+        cluster
+        for cluster in sorted(published_in(fleet, application))
+        if fleet.kind(cluster).no_longer_serves and (cluster, application.name) not in fleet.snapshot.away
     )
 
 

@@ -47,8 +47,8 @@ def decide_return(
         return SuspensionWait(cause=SuspensionWaitCause.REFUSED, sentence="the cluster is cordoned")
     if _is_needed(situation, place, absence):
         return _order(absence, AddressReason.NEEDED, "clients fail in the other clusters")
-    # Only adaptive applications get the bursts of checks that prove a recovery.
-    passes = place.health.passing_since_mono is not None if situation.adaptive else not place.health.failures
+    needs_proof = _needs_proof(situation, absence)
+    passes = place.health.passing_since_mono is not None if needs_proof else not place.health.failures
     if not passes or place.failing:
         how = "do not pass yet" if place.health.failures else "have not passed often enough yet"
         return SuspensionWait(cause=SuspensionWaitCause.STILL_FAILING, sentence=f"its checks {how}")
@@ -92,10 +92,15 @@ def _next_percent(situation: AddressSituation, absence: Absence) -> int:
     return 100
 
 
+def _needs_proof(situation: AddressSituation, absence: Absence) -> bool:
+    """False for a suspension that has outlasted `traffic: adaptive`: no bursts of checks could prove its recovery."""
+    return situation.adaptive or absence.suspension is None
+
+
 def _proof(situation: AddressSituation, place: AddressPlace, absence: Absence) -> tuple[float, float]:
     """For how long the checks must pass, and until when. Passes from before the latest change prove nothing."""
     now = situation.now.mono
-    if not situation.adaptive:
+    if not _needs_proof(situation, absence):
         return 0.0, now
     wait_s = situation.ttl_s + STAGE_EXTRA_S if absence.percent else proving_s(absence.relapses)
     passing_since = now if place.health.passing_since_mono is None else place.health.passing_since_mono
