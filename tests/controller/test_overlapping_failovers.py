@@ -172,3 +172,21 @@ async def test_a_failover_that_waits_for_a_lost_cluster_blocks_no_failback() -> 
     await fleet.begin("failback", "north")
     await fleet.until(lambda: ALL[0] in published(fleet), seconds=30, step=1)
     await fleet.stop()
+
+
+@virtual
+async def test_a_failover_stops_waiting_for_replicas_in_a_cluster_that_dies() -> None:
+    held = {"traffic": TrafficOrder.AFTER_CAPACITY, "on_shortage": OnShortage.HOLD, "floor": 100}
+    fleet = await an_adaptive_fleet(adaptive(confirm_s=6, **held))
+    fleet.clusters["west-1"].ready_s = 500
+    fleet.kill_cluster("north-1")
+    await fleet.until(
+        lambda: any(run.plan.run_kind.answers_loss for run in fleet.context.open_runs()), seconds=60
+    )
+    (run,) = (run for run in fleet.context.open_runs() if run.plan.run_kind.answers_loss)
+    await fleet.clock.sleep(40)
+    fleet.kill_cluster("west-1")
+    await fleet.until(lambda: fleet.context.runs[run.id].state.final, seconds=60, step=1)
+    assert "outage in west-1" in fleet.context.runs[run.id].sentence
+    assert published(fleet) == ALL
+    await fleet.stop()

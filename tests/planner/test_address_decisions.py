@@ -21,6 +21,7 @@ from failover.planner.records.clients import clients_of
 from failover.planner.suspensions.absence import absence_of
 from failover.planner.suspensions.decision import TimesByCluster, decide_addresses
 from failover.planner.suspensions.leaving import head_start_s
+from failover.planner.suspensions.returning import decide_return
 from failover.planner.suspensions.situation import AddressPlace, AddressSituation
 from tests.planner.fleet import ZONE, World, address, application, dns, entry, records, verdict
 from tests.support.policies import WEB
@@ -279,6 +280,13 @@ CASES = {
     "the lesser evil": (fleet(fails(0.3) | suspended(OUTLIER, 900), fails(1), fails(1)), "needed 100"),
     "passes only while idle": (fleet(passes(9) | suspended(OUTLIER, 900, relapses=1), fails(0.2)), "proving"),
 }
+
+
+@pytest.mark.parametrize(("passing_s", "percent"), [(5, None), (60, 100)])
+def test_a_return_beside_a_single_writer_waits_for_the_proof(passing_s: float, percent: int | None) -> None:
+    situation = replace(fleet(passes(passing_s) | evacuated(suspended(DEAD, 900))), adaptive=False)
+    north = situation.places[0]
+    assert getattr(decide_return(situation, north, north.absence), "percent", None) == percent
 
 
 @pytest.mark.parametrize("case", CASES)

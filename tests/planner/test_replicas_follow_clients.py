@@ -23,6 +23,7 @@ class Shop(Stage):
     listed: tuple[ClusterName, ...] = THREE
     publish: Publish = Publish.ALL
     floor: int | None = None
+    unread: ClusterName | None = None
 
     @property
     def policy(self) -> Policy:
@@ -39,7 +40,13 @@ class Shop(Stage):
     @property
     def snapshot(self) -> Snapshot:
         (shop,) = self.policy.applications
-        return replace(super().snapshot, usual={(shop.name, shop.workloads[0].ref): dict.fromkeys(THREE, 4)})
+        whole = super().snapshot
+        read = (
+            replace(seen, taken_mono=-9000) if seen.cluster == self.unread else seen
+            for seen in whole.inventories
+        )
+        usual = {(shop.name, shop.workloads[0].ref): dict.fromkeys(THREE, 4)}
+        return replace(whole, usual=usual, inventories=tuple(read))
 
 
 def shop(*listed: ClusterName, room: int = 100) -> Shop:
@@ -122,3 +129,20 @@ def test_a_delisted_cluster_keeps_its_clients_while_the_others_have_never_carrie
     stage.floor = 50
     stage.sync()
     assert stage.published["shop"] == set(THREE)
+
+
+def test_a_delisted_cluster_keeps_its_clients_also_if_it_cannot_be_read() -> None:
+    stage = shop(EAST, NORTH, room=5)
+    stage.unread = WEST
+    stage.sync()
+    assert stage.published["shop"] == set(THREE)
+
+
+def test_a_failback_gives_a_cluster_the_replicas_for_the_clients_of_one_that_stays_out_of_dns() -> None:
+    stage = shop()
+    stage.lose(EAST)
+    stage.published["shop"] = {NORTH}
+    stage.unread = WEST
+    stage.fail_back(EAST)
+    assert stage.published["shop"] == {EAST, NORTH}
+    assert running(stage)[EAST] == 6

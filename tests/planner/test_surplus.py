@@ -68,3 +68,18 @@ def test_a_refusal_in_a_partial_outage_quotes_no_setting_that_the_policy_lacks()
     assert "more requests would fail than the 40 %" in part.left_out.sentence
     assert "`floor`" not in part.left_out.sentence
     assert "onShortage" not in part.left_out.sentence
+
+
+def test_a_deploy_removes_no_surplus_while_a_lost_cluster_has_clients() -> None:
+    stage = Stage([App((Part("web", 12),))]).start()
+    stage.set(EAST, 7).set(NORTH, 7)
+    stage.kinds[WEST] = VerdictKind.DOWN
+    stage.deploy()
+    assert (stage.table()[EAST], stage.table()[NORTH]) == ((7,), (7,))
+
+
+def test_a_rise_that_stays_takes_no_replicas_from_the_clusters_that_replace_a_lost_one() -> None:
+    stage = AfterRise([App((Part("web", 12),))]).start()
+    stage.lose(WEST, NORTH)
+    stage.fail_back(NORTH)
+    assert (stage.table()[EAST], stage.table()[NORTH]) == ((12,), (6,))

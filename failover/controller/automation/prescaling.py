@@ -39,6 +39,8 @@ REPLAN_PAUSES, TOP_UP_PAUSES = (1.0, 30.0), (30.0, 900.0)
 TRIAL_PAUSES = (120.0, 3600.0)
 """From the stop of a standby to its next start for the same failure. By then its pods may be able to start, or do better."""
 REMOVAL_RETRY_S = 5.0
+SENDING_S = 3.0
+"""A run that takes longer to send its changes hangs, and delays no rise any further."""
 NOT_PRESCALED = refuse("mode", "the application is not pre-scaled")
 
 Work = tuple[ReplicaCall, ...] | frozenset[ApplicationName]
@@ -107,7 +109,18 @@ class PreScalingJob(AutomationJob[Work]):
         }
         due = [call for call in due if call.application not in busy]
         due = [call for call in due if (call.application, call.sources, bool(call.counts)) not in under_way]
+        # A new run supersedes the application's other pre-scaling, whose unsent replicas a rise does not include.
+        sending = {
+            name for run in _adding_runs(context) if self._is_sending(run) for name in run.applications
+        }
+        due = [call for call in due if not (call.counts and call.application in sending)]
         return tuple(call for call in due if (call.sources, call.cause) == (due[0].sources, due[0].cause))
+
+    def _is_sending(self, run: Run) -> bool:
+        age_s = (self.context.now().wall - run.opened_at).total_seconds()
+        return age_s < SENDING_S and any(
+            run.steps[step.id].state is not StepState.DONE for step in run.plan.scales
+        )
 
     def _note_trials(self, calls: Sequence[ReplicaCall], now: float) -> None:
         """Note which standbys run for comparison, and begin the pause of those that were stopped."""

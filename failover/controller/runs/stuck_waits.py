@@ -4,11 +4,12 @@ from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import wait_began
 from failover.model.ids import ClusterName
 from failover.model.inventory import WaitingReplicas
-from failover.model.journal import Run
+from failover.model.journal import AUTOMATION, Run
 from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.steps import WaitReadyStep
+from failover.model.verdict import VerdictKind
 from failover.planner.moves.stuck import replicas_in, stuck_by_inventory, waiting_reason
 
 RETURN_GRACE_S = 30.0
@@ -34,6 +35,33 @@ def refuse_if_stuck(context: Context, run: Run, step: WaitReadyStep) -> Refusal 
     places = dict.fromkeys(f"{cluster}: {waiting_reason(found)}" for _, cluster, _, found in rows)
     sentence = f"{lost} of {wanted} replicas cannot start ({'; '.join(places)})"
     return Refusal(code="not-ready", sentence=sentence, application=step.application)
+
+
+def refuse_if_targets_are_down(context: Context, run: Run, step: WaitReadyStep) -> Refusal | None:
+    """Returns a refusal if an automatic failover cannot go on without replicas in clusters that are down too.
+
+    Until its deadline the run would hold the application, and so block its rises, its failback and its next failover.
+    """
+    if run.actor != AUTOMATION or not run.plan.run_kind.answers_loss:
+        return None
+    if any(part.volumes or part.database for part in run.plan.applications):
+        return None  # no other cluster has the data
+    down = [cluster for cluster in step.clusters if _is_down(context, cluster)]
+    wanted = sum(count for _, _, count in step.targets)
+    possible = sum(count for cluster, _, count in step.targets if cluster not in down)
+    # With patience, the clients move to whatever is ready by then.
+    if not down or possible >= (1 if step.patience_s else step.threshold(wanted)):
+        return None
+    sentence = (
+        f"{wanted - possible} of {wanted} replicas cannot start, because of the outage in {', '.join(down)}"
+    )
+    return Refusal(code="not-ready", sentence=sentence, application=step.application)
+
+
+def _is_down(context: Context, cluster: ClusterName) -> bool:
+    """A cluster whose API server still answers is not: it may only lack the pods that are starting."""
+    verdict = context.judgement.of_cluster(cluster)
+    return verdict is not None and verdict.confirmed and verdict.kind is VerdictKind.DOWN
 
 
 def _has_waiting_replicas(context: Context, step: WaitReadyStep) -> bool:

@@ -18,7 +18,7 @@ from failover.controller.runs.dry_runs import DryRuns
 from failover.controller.runs.object_waits import ObjectWaits
 from failover.controller.runs.ready_replicas import ReadinessReader
 from failover.controller.runs.rollout_waits import FAILURE_GRACE_S, RolloutWaits, describe_unready
-from failover.controller.runs.stuck_waits import refuse_if_stuck
+from failover.controller.runs.stuck_waits import refuse_if_stuck, refuse_if_targets_are_down
 from failover.controller.state.context import Context
 from failover.execution.runs.external_changes import find_revert
 from failover.execution.runs.step_gate import wait_began
@@ -257,7 +257,7 @@ class WaitingSteps:
             return StepDone(
                 step=step.id, note=f"{ready} of {wanted} ready, and the rest cannot start; traffic moves"
             )
-        if refusal is not None:
+        if refusal := refusal or refuse_if_targets_are_down(self._context, run, step):
             return StepFailed(step=step.id, refusal=refusal)
         return self._fail_if_overdue(run, step, f"{ready} of {wanted} replicas are ready")
 

@@ -74,13 +74,18 @@ def scale_to_client_share(
     reached: Collection[ClusterName],
     capacity: FleetCapacity,
 ) -> None:
-    """While other clusters are out of service, gives a joining or overloaded cluster its share of the replacements."""
+    """While other clusters are out of service or out of DNS, gives a joining or overloaded cluster its share of the replacements."""
     suspended = fleet.suspended(application)
     reached = [name for name in reached if name not in suspended]
     joining = failback_clusters(fleet) | (set(reached) - published_in(fleet, application))
-    for target in (
-        one for one in targets.values() if (one.has_absent_baseline or suspended) and not one.single
-    ):
+    # Somebody may have taken a cluster out of DNS by hand.
+    unreached = clients_in(fleet, application).normally_published.difference(reached)
+    for target in targets.values():
+        lacks_a_cluster = target.has_absent_baseline or any(
+            target.replicas.at(name).resting for name in unreached
+        )
+        if target.single or not (lacks_a_cluster or suspended):
+            continue
         if not (target.counted or failback_clusters(fleet)) or application.name in fleet.unproven:
             continue
         found = service_of(fleet, application, target, [name for name in reached if target.goal.get(name)])

@@ -314,8 +314,11 @@ def _least_for_clients(
         takeover_of(fleet, application, target, reached),
         usual_minimums(fleet, application, target.workload, baseline),
     ]
-    if fleet.returns:
-        bounds.append(risen_replicas(fleet, application, target.ref, target.goal, baseline))
+    if fleet.returns and (risen := risen_replicas(fleet, application, target.ref, target.goal, baseline)):
+        # A rise counts towards the total, but serves no client of another cluster.
+        with_clients = {name: baseline.get(name, 0) for name in reached}
+        shares = clients_in(fleet, application).baseline_shares(with_clients)
+        bounds += [risen, {name: int(share * target.replicas.total) for name, share in shares.items()}]
     if target.has_absent_baseline:
         need = need_of(fleet, application, target.workload)
         returning = failback_clusters(fleet).intersection(reached)
