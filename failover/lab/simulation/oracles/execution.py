@@ -108,6 +108,11 @@ class CrashAnywhere(Oracle):
             # Nothing needs to be sent if the number was right already, or if another client has set it.
             stands = step.field is ScaleField.REPLICAS and there is not None and there.wanted == step.after
             stands |= (run.id, step.after) in self.raised_from.get((step.cluster, str(step.workload)), ())
+            # The next run may have added more before this one sent its step, which then lowers nothing.
+            later = self.raised_from.get((step.cluster, str(step.workload)), ())
+            stands |= step.before < step.after < written and any(
+                name not in ("", run.id) and number == written for name, number in later
+            )
             self.must(
                 written == step.after or at < run.at or stands,
                 event.at,
