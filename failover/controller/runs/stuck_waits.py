@@ -9,7 +9,7 @@ from failover.model.plan import RunKind
 from failover.model.policy import WorkloadRef
 from failover.model.reasons import Refusal
 from failover.model.steps import WaitReadyStep
-from failover.model.verdict import VerdictKind
+from failover.model.verdict import SignalState
 from failover.planner.moves.stuck import replicas_in, stuck_by_inventory, waiting_reason
 
 RETURN_GRACE_S = 30.0
@@ -61,7 +61,9 @@ def refuse_if_targets_are_down(context: Context, run: Run, step: WaitReadyStep) 
 def _is_down(context: Context, cluster: ClusterName) -> bool:
     """A cluster whose API server still answers is not: it may only lack the pods that are starting."""
     verdict = context.judgement.of_cluster(cluster)
-    return verdict is not None and verdict.confirmed and verdict.kind is VerdictKind.DOWN
+    if verdict is None or verdict.control.state is SignalState.UP:
+        return False
+    return verdict.confirmed and verdict.kind.no_longer_serves
 
 
 def _has_waiting_replicas(context: Context, step: WaitReadyStep) -> bool:

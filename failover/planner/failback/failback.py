@@ -17,7 +17,7 @@ from failover.model.reasons import Refusal
 from failover.model.text import join_abbreviated
 from failover.model.values import replace, value_type
 from failover.planner.clients.delisted import takeover_minimum
-from failover.planner.clients.needs import clients_in, need_of
+from failover.planner.clients.needs import clients_in, need_of, outlook_of
 from failover.planner.clients.served_shares import PLANNED_OVERLOAD_MAX
 from failover.planner.clients.service import need_during_drain, service
 from failover.planner.desired.names import AfterPlan, TrafficDuty, duties_of, serving_workloads
@@ -225,7 +225,7 @@ def _refuse_below_floor(
     serving = sorted(
         name
         for name in leaving
-        if fleet.carries(name) and all(name not in one.clusters for one in application.dns)
+        if _may_serve(fleet, application, name) and all(name not in one.clusters for one in application.dns)
     )
     for target in (one for one in targets.values() if serving and not one.single):
         if why := _describe_shortfall(fleet, application, target, ramp, serving):
@@ -237,6 +237,13 @@ def _refuse_below_floor(
             )
             return None if fleet.overridden(refusal) else refusal
     return None
+
+
+def _may_serve(fleet: FleetView, application: Application, cluster: ClusterName) -> bool:
+    """Without a verdict a cluster counts as serving, unless its requests were measured to fail."""
+    if fleet.serves(cluster):
+        return True
+    return fleet.carries(cluster) and cluster not in outlook_of(fleet, application).errors
 
 
 def _describe_shortfall(

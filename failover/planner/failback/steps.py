@@ -81,7 +81,7 @@ def _gaining_clusters(fleet: FleetView, application: Application, ramp: Ramp) ->
     """The clusters that join DNS, or take over from a serving cluster that the policy has taken out of DNS."""
     before, after = published_in(fleet, application), published_in(fleet, application, ramp.net)
     delisted = {name for one in application.workloads for name in delisted_clusters(fleet, application, one)}
-    return after if any(map(fleet.carries, delisted & (before - after))) else after - before
+    return after if any(map(fleet.serves, delisted & (before - after))) else after - before
 
 
 def _additions(fleet: FleetView, target: Target) -> list[Resize]:
