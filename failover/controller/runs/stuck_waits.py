@@ -13,6 +13,8 @@ from failover.model.verdict import SignalState
 from failover.planner.moves.stuck import replicas_in, stuck_by_inventory, waiting_reason
 
 RETURN_GRACE_S = 30.0
+GIVE_WAY_S = 10.0
+"""The lost target's own failover gets this long to supersede the run. A failed run would delay the next one."""
 StuckRow = tuple[int, ClusterName, WorkloadRef, WaitingReplicas]
 
 
@@ -46,7 +48,12 @@ def refuse_if_targets_are_down(context: Context, run: Run, step: WaitReadyStep) 
         return None
     if any(part.volumes or part.database for part in run.plan.applications):
         return None  # no other cluster has the data
-    down = [cluster for cluster in step.clusters if _is_down(context, cluster)]
+    region_of = context.policy.fleet.region_of
+    # If a target in the sources' own region is lost, the run is widened instead.
+    own_regions = {region_of.get(source) for source in run.plan.sources}
+    down = [
+        name for name in step.clusters if region_of.get(name) not in own_regions and _is_down(context, name)
+    ]
     wanted = sum(count for _, _, count in step.targets)
     possible = sum(count for cluster, _, count in step.targets if cluster not in down)
     # With patience, the clients move to whatever is ready by then.
@@ -63,7 +70,8 @@ def _is_down(context: Context, cluster: ClusterName) -> bool:
     verdict = context.judgement.of_cluster(cluster)
     if verdict is None or verdict.control.state is SignalState.UP:
         return False
-    return verdict.confirmed and verdict.kind.no_longer_serves
+    confirmed_for_s = (verdict.confirming_s or 0.0) - verdict.confirm_needed_s
+    return verdict.confirmed and verdict.kind.no_longer_serves and confirmed_for_s >= GIVE_WAY_S
 
 
 def _has_waiting_replicas(context: Context, step: WaitReadyStep) -> bool:
