@@ -1,4 +1,4 @@
-"""Ends waits for replicas that cannot start: the run ends, and the next plan places them elsewhere."""
+"""Ends waits for replicas that are stuck, or whose cluster is down: the run ends, and the next plan places them elsewhere."""
 
 from failover.controller.state.context import Context
 from failover.execution.runs.step_gate import wait_began
@@ -66,7 +66,7 @@ def refuse_if_targets_are_down(context: Context, run: Run, step: WaitReadyStep) 
 
 
 def _is_down(context: Context, cluster: ClusterName) -> bool:
-    """A cluster whose API server still answers is not: it may only lack the pods that are starting."""
+    """Whether the loss is confirmed. A cluster whose API server answers may only lack the pods that are starting."""
     verdict = context.judgement.of_cluster(cluster)
     if verdict is None or verdict.control.state is SignalState.UP:
         return False

@@ -27,10 +27,9 @@ def usual_minimums(
     need = need_of(fleet, application, workload, resting=baseline).without_mesh
     if need.autoscaled or need.each or not (need.follows_names and clients.known):
         return {}
-    # Under latency records the replicas stand for the clients, but no client moves because somebody has scaled a cluster.
-    shares = clients.baseline_shares(
-        {name: count and usual.get(name, count) for name, count in baseline.items()}
-    )
+    # Under latency records, shares are inferred from replica counts. Scaling a cluster by hand moves no client.
+    usual_counts = {name: usual.get(name, count) if count else 0 for name, count in baseline.items()}
+    shares = clients.baseline_shares(usual_counts)
     demands = [proven_demand(usual, shares, load) for load in (usual_load(application), PROVEN_LOAD)]
     if workload.released is not None and workload.released.replicas is not None:
         demands = [min(demand, Fraction(workload.released.replicas)) for demand in demands]

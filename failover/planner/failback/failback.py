@@ -225,7 +225,7 @@ def _refuse_below_floor(
     serving = sorted(
         name
         for name in leaving
-        if _may_serve(fleet, application, name) and all(name not in one.clusters for one in application.dns)
+        if _may_serve(fleet, application, name) and all(name not in dns.clusters for dns in application.dns)
     )
     for target in (one for one in targets.values() if serving and not one.single):
         if why := _describe_shortfall(fleet, application, target, ramp, serving):

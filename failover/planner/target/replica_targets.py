@@ -66,7 +66,7 @@ def grow_targets(fleet: FleetView, application: Application, capacity: FleetCapa
     if kind is RunKind.SYNC:
         place_missing(fleet, application, targets, capacity)
         targets = move_stuck(fleet, application, targets, capacity)
-    if fleet.returns or any(one.has_absent_baseline for one in targets.values()):
+    if fleet.returns or any(target.has_absent_baseline for target in targets.values()):
         outlook = AfterPlan(replicas=replicas_after(fleet, targets), returning=failback_clusters(fleet))
         reached = clusters_with_clients(fleet, application, duties_of(fleet, application, outlook))
         scale_to_client_share(fleet, application, targets, reached, capacity)

@@ -74,7 +74,7 @@ def scale_to_client_share(
     reached: Collection[ClusterName],
     capacity: FleetCapacity,
 ) -> None:
-    """While other clusters are out of service or out of DNS, gives a joining or overloaded cluster its share of the replacements."""
+    """While other clusters get no clients, gives a joining or overloaded cluster the replicas for its share."""
     suspended = fleet.suspended(application)
     reached = [name for name in reached if name not in suspended]
     joining = failback_clusters(fleet) | (set(reached) - published_in(fleet, application))
